@@ -26,7 +26,7 @@ from benchmarks.machine import clocks
 from outlast.errors import HarnessError
 from outlast.history.live import read_live
 from outlast.hosts import state
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 ARGUMENTS: Final = ("drill", "primary-power-off", "--profile", "fast", "--json")
 RUNS: Final = 3

@@ -23,7 +23,7 @@ from outlast.errors import HarnessError
 from outlast.experiments.simulated.batch import SimulationBatch, run_batch, simulation
 from outlast.experiments.simulated.findings import scenario_drill
 from outlast.hosts.state import RUNS
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 SETTINGS: Final = ("ports={}", "profile=fast", "sync=quorum")
 SCENARIOS: Final = 1000

@@ -19,9 +19,9 @@ from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.errors import HarnessError
 from outlast.history.op import Outcome
-from outlast.plugins.postgres.soak.diary import Diary
-from outlast.plugins.postgres.soak.director import Director
+from outlast.plugins.postgres.soak.log_files import Diary
 from outlast.plugins.postgres.soak.plan import SoakTimes
+from outlast.plugins.postgres.soak.runner import Director
 from outlast.plugins.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
 from outlast.run.request import RunRequest
 

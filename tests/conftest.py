@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.gc_pause import pause_gc
 
 pytest_plugins = ["record"]
@@ -30,17 +30,19 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    if pace.VARIABLE not in os.environ:
+    if timeout_scaling.VARIABLE not in os.environ:
         at_once = getattr(config.option, "numprocesses", None) or 1
         crowd = max(1.0, at_once / (os.cpu_count() or 1))
-        os.environ[pace.VARIABLE] = f"{min(pace.FACTOR_MAX, pace.factor() * crowd):g}"
-        pace.factor.cache_clear()
-    os.environ["RAFTLOG_PACE"] = f"{pace.factor():g}"
+        os.environ[timeout_scaling.VARIABLE] = (
+            f"{min(timeout_scaling.FACTOR_MAX, timeout_scaling.factor() * crowd):g}"
+        )
+        timeout_scaling.factor.cache_clear()
+    os.environ["RAFTLOG_PACE"] = f"{timeout_scaling.factor():g}"
     os.environ["PGBALANCER_CLUSTER_RUNTIME"] = "netns"  # whether or not another test has started a daemon
 
 
 def pytest_report_header() -> str:
-    return pace.describe()
+    return timeout_scaling.describe()
 
 
 @pytest.hookimpl(wrapper=True)
@@ -60,7 +62,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         marker = item.get_closest_marker("timeout")
         bound_s = float(marker.args[0]) if marker else usual_s
-        item.add_marker(pytest.mark.timeout(pace.scaled(bound_s)), append=False)
+        item.add_marker(pytest.mark.timeout(timeout_scaling.scaled(bound_s)), append=False)
         if (shared := _shared_fixture(item)) is not None:
             item.add_marker(pytest.mark.xdist_group(shared))
 

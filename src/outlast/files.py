@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast.clock import now_ns
 from outlast.errors import ClusterError
-from outlast.pace import scaled_deadline_ns
+from outlast.timeout_scaling import scaled_deadline_ns
 
 _POLL_S: Final = 0.02
 

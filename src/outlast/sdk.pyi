@@ -78,7 +78,6 @@ from outlast.hosts.base import PublishedPort as PublishedPort
 from outlast.hosts.runtimes import LabPlan as LabPlan
 from outlast.hosts.runtimes import OwnLab as OwnLab
 from outlast.hosts.runtimes import Runtime as Runtime
-from outlast.pace import scaled as scaled
 from outlast.registry import MachineProgram as MachineProgram
 from outlast.registry import Plugin as Plugin
 from outlast.routes.base import Route as Route
@@ -143,6 +142,7 @@ from outlast.systems.wait import wait_for_with_logs as wait_for_with_logs
 from outlast.systems.wait import wait_until_ready as wait_until_ready
 from outlast.systems.weaknesses import Expected as Expected
 from outlast.systems.weaknesses import Weakness as Weakness
+from outlast.timeout_scaling import scaled as scaled
 from outlast.workloads.base import FinishedLoad as FinishedLoad
 from outlast.workloads.base import Invocation as Invocation
 from outlast.workloads.base import LoadContext as LoadContext

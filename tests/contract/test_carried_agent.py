@@ -14,9 +14,9 @@ import pytest
 from waiting import until_async
 
 from outlast.errors import HostError
-from outlast.hosts.attached import carried
+from outlast.hosts.attached import remote_agent
 from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 PYTHON = os.environ.get("OUTLAST_AGENT_PYTHON", sys.executable)
 
@@ -63,7 +63,7 @@ async def test_it_undoes_a_fault_when_it_loses_the_tool(folder: Path, how: str) 
 
 async def test_the_next_agent_undoes_what_a_dead_one_left_and_nothing_else(folder: Path) -> None:
     first, pid = await broken(folder)
-    planted = folder / f"{carried.JOURNAL_PREFIX}planted"
+    planted = folder / f"{remote_agent.JOURNAL_PREFIX}planted"
     planted.write_text(json.dumps(step("touch", folder / "obeyed")))
     planted.chmod(0o666)
     second = await start(folder)
@@ -103,7 +103,7 @@ async def test_the_offset_of_our_own_clock_is_within_its_error(folder: Path) -> 
 
 
 def test_it_is_python_3_9_with_the_standard_library_alone() -> None:
-    tree = ast.parse(Path(carried.__file__).read_text(), feature_version=(3, 9))
+    tree = ast.parse(Path(remote_agent.__file__).read_text(), feature_version=(3, 9))
     names = [node.names[0].name for node in ast.walk(tree) if isinstance(node, ast.Import)]
     names += [str(node.module) for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
     assert {name.split(".")[0] for name in names} <= sys.stdlib_module_names

@@ -16,8 +16,8 @@ from outlast.hosts.agent import clocks
 from outlast.hosts.base import Clock, Host, Program
 from outlast.hosts.netns.lab import NetnsLab
 from outlast.hosts.state import labs_folder
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(60)]
 

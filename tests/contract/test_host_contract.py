@@ -26,8 +26,8 @@ from outlast.hosts.netns.lab import NetnsLab
 from outlast.hosts.residue import find_residue, take_census
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
-from outlast.pace import scaled
 from outlast.testing.fake_host import FakeLab
+from outlast.timeout_scaling import scaled
 
 LabMaker = Callable[[], AbstractAsyncContextManager[Lab]]
 

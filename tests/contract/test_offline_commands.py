@@ -10,7 +10,7 @@ from pages import partition_history
 from sound_files import PGPOOL, POOLED, REPMGR, edited, write
 
 from outlast.history.store import RunDocument, save_run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 IMPORTS = Path(__file__).parents[2] / "examples/imports"
 # The audit hook sees Python's own calls. The kernel counts those of libraries and other programs, which all fail for

@@ -12,7 +12,7 @@ from waiting import until
 
 from outlast.history.op import Outcome
 from outlast.history.reading import live_counts, read_ops
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS, WorkerConfig
 from outlast.workloads.worker import make_worker
 

@@ -17,7 +17,7 @@ from waiting import until
 from outlast.clock import now_ns
 from outlast.history.op import Ops, Outcome
 from outlast.history.reading import live_counts, read_ops
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS, WorkerConfig
 from outlast.workloads.worker import make_worker
 

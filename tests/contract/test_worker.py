@@ -23,8 +23,8 @@ from outlast.clock import now_ns
 from outlast.errors import ClusterError
 from outlast.history.op import NEVER, Ops, Outcome
 from outlast.history.reading import live_counts, read_ops
-from outlast.pace import scaled
 from outlast.plugins.postgres.clients.final_read import read_values
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS, WorkerConfig, split
 from outlast.workloads.base import content_sql

@@ -21,7 +21,6 @@ from outlast.clusters.diagnosis import is_well
 from outlast.config import to_document
 from outlast.errors import ClusterError, UnavailableError
 from outlast.history.store import load_run
-from outlast.pace import scaled
 from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached.attachment import attach, detach
 from outlast.plugins.attached.discovery import discover
@@ -33,6 +32,7 @@ from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
 from outlast.systems.safety import in_use
 from outlast.systems.wait import wait_until_ready
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

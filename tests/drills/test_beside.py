@@ -21,7 +21,6 @@ from outlast.clusters import lookup
 from outlast.config import load_cluster, load_drill
 from outlast.history.op import Outcome as Op
 from outlast.hosts.state import runs_folder
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import find
 from outlast.plugins.postgres.datasets.healthcare_rows import row_counts
 from outlast.plugins.postgres.datasets.load import DATASETS
@@ -33,6 +32,7 @@ from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.base import HasServers
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 from outlast.workloads.base import content_sql
 
 pytestmark = [

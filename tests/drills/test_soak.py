@@ -21,14 +21,14 @@ from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster, stored_drill
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
-from outlast.pace import scaled
-from outlast.plugins.postgres.soak.diary import Diary
-from outlast.plugins.postgres.soak.director import Director
+from outlast.plugins.postgres.soak.log_files import Diary
 from outlast.plugins.postgres.soak.plan import SoakTimes
+from outlast.plugins.postgres.soak.runner import Director
 from outlast.run.conclude import RunResult, judge_again
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

@@ -17,11 +17,11 @@ from outlast.config import load_cluster, stored_drill
 from outlast.errors import HarnessError
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.run.conclude import RunResult, judge_again
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

@@ -9,8 +9,8 @@ from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.faults.registry import fault
-from outlast.pace import scaled
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

@@ -18,7 +18,7 @@ from waiting import until
 
 import outlast as api
 from outlast.hosts.state import labs_folder, runs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

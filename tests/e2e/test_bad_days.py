@@ -21,10 +21,10 @@ from outlast.config import load_cluster
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host
 from outlast.hosts.state import labs_folder, state_folder
-from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni.system import PatroniSystem, PatroniTimeouts
 from outlast.systems.registry import SYSTEMS
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

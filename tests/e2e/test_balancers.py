@@ -12,10 +12,10 @@ import pytest
 from program import Done, outlast, outlast_in_process
 from skips import needs
 
-from outlast.pace import scaled
 from outlast.plugins.pgpool.rest import program as rest
 from outlast.plugins.pgpool.system import TOOLS
 from outlast.plugins.postgres.builds.install import find
+from outlast.timeout_scaling import scaled
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 SIMPLE, PRODUCTION = EXAMPLES / "pgbalancer_cluster_simple.json", EXAMPLES / "pgbalancer_cluster.json"

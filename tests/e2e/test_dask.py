@@ -20,7 +20,7 @@ from waiting import until
 
 from outlast.cli.main import run
 from outlast.hosts.state import runs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 RUNS = 60
 PLANTED = Path(__file__).parents[1] / "support" / "planted"

@@ -20,8 +20,8 @@ from waiting import until
 
 from outlast.hosts.docker.daemon import ask_now
 from outlast.hosts.state import labs_folder
-from outlast.pace import scaled
 from outlast.systems.credentials import PASSFILE
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.xdist_group("docker")
 DRILLS = ("primary-power-off", "primary-partition", "frozen-primary")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from skips import cannot
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker")]
 

@@ -3,7 +3,7 @@
 import pytest
 from program import outlast
 
-from outlast.clusters import trial
+from outlast.clusters import import_check
 from outlast.clusters.diagnosis import CheckState
 from outlast.hosts.state import labs_folder
 from outlast.plugins.postgres.builds.install import find
@@ -37,6 +37,6 @@ def test_a_server_that_cannot_start_fails_it(tmp_path, monkeypatch):
 def test_a_library_that_does_not_load_is_named(tmp_path, monkeypatch):
     (tmp_path / "numpy.py").write_text("raise ImportError('numpy was built for another processor')")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    (found,) = trial.try_libraries()
+    (found,) = import_check.try_libraries()
     assert found.state is CheckState.BAD
     assert "numpy was built for another processor" in found.said

@@ -15,7 +15,7 @@ from waiting import until
 
 from outlast.hosts.netns.lab import NetnsLab
 from outlast.hosts.state import labs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.timeout(180)
 

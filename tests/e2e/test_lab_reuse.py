@@ -13,7 +13,7 @@ from program import command, outlast
 from waiting import until
 
 from outlast.hosts.state import labs_folder, runs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

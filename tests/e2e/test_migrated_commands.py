@@ -17,9 +17,9 @@ from program import outlast
 from skips import needs
 from waiting import until
 
-from outlast.pace import scaled
 from outlast.plugins.pgpool.system import TOOLS
 from outlast.plugins.postgres.builds.install import find
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.timeout(400)
 

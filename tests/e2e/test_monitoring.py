@@ -24,12 +24,12 @@ from waiting import until, until_async
 
 from outlast.clock import now_ns
 from outlast.clusters import lookup
-from outlast.pace import scaled
 from outlast.plugins.monitoring.alerts.drill import Episode
 from outlast.plugins.monitoring.alerts.own_rules import own_rules
 from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
 from outlast.plugins.monitoring.rule_file import read_rule_file
+from outlast.timeout_scaling import scaled
 
 pytestmark = [
     pytest.mark.timeout(280),

@@ -20,7 +20,7 @@ from residue import traces
 from waiting import until
 
 from outlast.hosts.state import labs_folder, state_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 KILLS = int(os.environ.get("OUTLAST_KILLS", "4"))
 LONGEST_S = {"up": 4.0, "drill": 11.0, "down": 0.9}

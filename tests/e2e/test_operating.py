@@ -10,7 +10,7 @@ import pytest
 from program import Done, command, outlast
 from skips import needs
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from waiting import until
 
 import outlast
 from outlast.clusters import lookup
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 ROOT = Path(__file__).parents[2]
 

@@ -23,13 +23,13 @@ from waiting import for_s, until
 
 from outlast.history.assessment import ConfigChange
 from outlast.history.assessment import FindingKind as Kind
-from outlast.pace import scaled
 from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.patroni import remedies as patroni_remedies
 from outlast.plugins.postgres import remedies as shared_remedies
 from outlast.report.assessment.changes import steps_of
 from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.registry import system
+from outlast.timeout_scaling import scaled
 
 
 @dataclass(frozen=True)

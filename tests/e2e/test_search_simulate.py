@@ -19,7 +19,7 @@ from outlast.config import load_cluster
 from outlast.config.writing import written_drill
 from outlast.experiments.simulated.batch import simulation
 from outlast.experiments.simulated.findings import scenario_drill
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 SIMULATE = ("search", "--simulate", "--profile", "fast")
 QUORUM = (*SIMULATE, "--set", "sync=quorum", "--json")

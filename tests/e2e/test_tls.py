@@ -15,7 +15,7 @@ from program import outlast
 from skips import require
 from waiting import until_async
 
-from outlast.checkers.too_busy import TOO_BUSY
+from outlast.checkers.overload import TOO_BUSY
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.faults.base import with_defaults

@@ -12,7 +12,7 @@ from outlast.config import DrillSpec, to_document
 from outlast.history.history import History
 from outlast.history.sketch import sketch
 from outlast.history.store import RunDocument, load_run, save_run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 PLUGIN = """
 from dataclasses import dataclass, replace

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 FILES = {
     "acme-1.dist-info/METADATA": "Metadata-Version: 2.1\nName: acme\nVersion: 1\n",

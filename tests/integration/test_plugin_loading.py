@@ -9,11 +9,11 @@ from types import SimpleNamespace
 import pytest
 
 from outlast.config import load_cluster
-from outlast.pace import scaled
 from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.system import StreamingSystem, users
 from outlast.registry import Plugin
 from outlast.systems import credentials
+from outlast.timeout_scaling import scaled
 
 GOOD = """
 from outlast.registry import Plugin

@@ -13,7 +13,7 @@ from outlast.config import ClusterSpec, DrillSpec, to_document
 from outlast.history.history import History
 from outlast.history.sketch import sketch
 from outlast.history.store import RunDocument, save_run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 FILES = {
     "store/__init__.py": """

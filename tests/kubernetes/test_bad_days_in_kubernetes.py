@@ -17,7 +17,7 @@ from program import Done, command, outlast
 
 from kubernetes import images
 from outlast.history.store import load_run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,7 @@ from outlast import api
 from outlast.clock import now_ns
 from outlast.history.op import Outcome
 from outlast.history.store import load_run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 USERS_TEST = """
 import json, pathlib, psycopg

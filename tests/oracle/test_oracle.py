@@ -20,7 +20,7 @@ from random_txns import txn_history
 from outlast.checkers.base import worst
 from outlast.checkers.judge import MODELS, judge
 from outlast.checkers.linearizable import check, zones
-from outlast.checkers.transactions import no_order
+from outlast.checkers.transactions import version_order_check
 from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.checkers.transactions.consistency import LEVELS, ORDERS
 from outlast.clock import deadline_ns
@@ -128,7 +128,7 @@ def test_transactions_are_judged_at_every_level_as_brute_force_judges_them(model
 
 
 def test_guessed_orders_agree_with_brute_force(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(no_order, "FEW", 0)  # as if they were many
+    monkeypatch.setattr(version_order_check, "FEW", 0)  # as if they were many
     levels = list(ORDERS)
     for seed in range(SEED, SEED + HISTORIES):
         ops, txns = txn_history(random.Random(seed), lists=False)

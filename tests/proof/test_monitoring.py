@@ -13,10 +13,10 @@ from program import outlast
 from skips import needs, require
 from waiting import until
 
-from outlast.pace import scaled
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
 from outlast.plugins.monitoring.grafana.model import Dashboard
 from outlast.systems.programs import missing
+from outlast.timeout_scaling import scaled
 
 pytestmark = [
     pytest.mark.timeout(900),

@@ -22,7 +22,7 @@ from waiting import until
 
 from outlast.hosts.docker import firewall
 from outlast.hosts.docker.daemon import ask_now
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 END_TIMEOUT_S = 30.0
 VARIABLE = "DOCKER_HOST"

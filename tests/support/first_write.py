@@ -26,8 +26,8 @@ from outlast.history.op import Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.store import RECORDINGS
 from outlast.hosts.state import runs_folder, state_folder
-from outlast.pace import scaled
 from outlast.run.load import is_probe_name
+from outlast.timeout_scaling import scaled
 
 START_TIMEOUT_S = 180.0
 EXIT_TIMEOUT_S = 90.0

@@ -9,7 +9,7 @@ from typing import Any
 
 from outlast.history.history import History
 from outlast.history.reading import read_ops
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_worker import ProtocolWorker
 from outlast.workloads.read_back import ExternalFinalRead

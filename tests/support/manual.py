@@ -26,7 +26,7 @@ from verdicts import assert_sound
 from waiting import until
 
 from outlast.hosts.state import runs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 ROOT = Path(__file__).parents[2]
 README = ROOT / "README.md"

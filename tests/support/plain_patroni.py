@@ -25,8 +25,8 @@ import yaml
 from program import ORDINARY
 from waiting import until
 
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import find
+from outlast.timeout_scaling import scaled
 
 NODES = ("db1", "db2", "db3")
 SCOPE = "shop"

@@ -15,8 +15,8 @@ import psycopg
 from program import ORDINARY
 from waiting import until
 
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import find
+from outlast.timeout_scaling import scaled
 
 _AS_USER = ORDINARY if os.geteuid() == 0 else []
 _SETTINGS = """

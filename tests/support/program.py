@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from outlast.cli.main import run
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 ORDINARY = ["unshare", "--user", "--map-user=1000", "--map-group=1000", "--"]
 """Root becomes a user without any privilege over the machine: euid 1000 in a user namespace of its own."""

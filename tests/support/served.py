@@ -15,7 +15,7 @@ from typing import Any
 
 from program import command
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 END_S = 30
 

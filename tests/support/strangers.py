@@ -13,7 +13,7 @@ from typing import Any
 from program import command, outlast
 from waiting import until_async
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.hosts.base import Host, Lab, Program
 
 BIN = str(max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/lib/postgresql/none/bin"))
@@ -88,7 +88,10 @@ async def shell(host: Host, script: str) -> str:
 
 
 async def outlast_on(laptop: Host, *words: str) -> Any:
-    env = {"PGPASSFILE": str(laptop.folder / "pgpass"), pace.VARIABLE: str(pace.factor())}
+    env = {
+        "PGPASSFILE": str(laptop.folder / "pgpass"),
+        timeout_scaling.VARIABLE: str(timeout_scaling.factor()),
+    }
     done = await laptop.run(
         Program("outlast", command(*words, "--json"), "log/outlast.log", env), timeout_s=200
     )

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from program import Done, command
 from strangers import AS_POSTGRES, BIN, shell
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.clusters import lookup
 from outlast.hosts.base import Host, Program
 from outlast.hosts.runtimes import NETNS, LabPlan, runtime
@@ -37,9 +37,9 @@ async def psql(host: Host, dsn: str, query: str) -> str:
 
 async def run_outlast(host: Host, *words: str) -> Done:
     """Run Outlast in the host's directory."""
-    env = {pace.VARIABLE: str(pace.factor())}
+    env = {timeout_scaling.VARIABLE: str(timeout_scaling.factor())}
     done = await host.run(
-        Program("outlast", command(*words), "log/outlast.log", env), timeout_s=pace.scaled(120)
+        Program("outlast", command(*words), "log/outlast.log", env), timeout_s=timeout_scaling.scaled(120)
     )
     print(words, done.stdout, done.stderr)
     return Done(done.code, done.stdout, done.stderr)

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 ROOT = Path(__file__).parents[2]
 

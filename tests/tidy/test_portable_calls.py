@@ -11,4 +11,6 @@ NOT_IN_CONDAS_PYTHON = re.compile(
 
 def test_calls_that_condas_python_lacks_are_made_through_our_wrappers():
     users = [path.name for path in SOURCE.rglob("*.py") if NOT_IN_CONDAS_PYTHON.search(path.read_text())]
-    assert users == ["carried.py"]  # a single file that runs on other machines, with a fallback of its own
+    assert users == [
+        "remote_agent.py"
+    ]  # a single file that runs on other machines, with a fallback of its own

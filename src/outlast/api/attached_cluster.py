@@ -17,7 +17,7 @@ from outlast.plugins.attached.compose_lab import attach_project
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import parse_grants
-from outlast.plugins.postgres.servers.sighting import defaults
+from outlast.plugins.postgres.servers.remote_probe import defaults
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster
 from outlast.systems.safety import in_use

@@ -31,10 +31,10 @@ from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
 from outlast.config.target_lists import join_targets
 from outlast.errors import ClusterError, ConfigError, FaultError, UnavailableError
 from outlast.faults import journal
-from outlast.faults.aim import check_injection
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.fast_forward import unsupported_reason
 from outlast.faults.registry import fault as fault_named
+from outlast.faults.target_validation import check_injection
 from outlast.history.history import JSON
 from outlast.hosts import certificates
 from outlast.plugins.postgres.servers.views import Connection

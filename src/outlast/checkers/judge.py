@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker
 from outlast.checkers.durability.writes import nothing_acknowledged
+from outlast.checkers.model_support import unjudgeable
 from outlast.checkers.models import MODEL_DEFINITIONS, STRICT, model_for, model_names
 from outlast.checkers.transactions.consistency import LEVELS
-from outlast.checkers.unjudgeable import unjudgeable
 from outlast.clock import deadline_ns, seconds_until
 from outlast.errors import ConfigError, HistoryError
 from outlast.history.dropped import dropped_from

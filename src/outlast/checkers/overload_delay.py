@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.checkers.availability.rejoin import last_healing_ns
 from outlast.checkers.base import Finding
 from outlast.checkers.definition import Slowed, definition_of
@@ -189,8 +189,12 @@ def _waited_enough(finding: Finding, overload: Overload) -> str:
     ):
         is_explained = (finding.value + 1) * slowdown > finding.limit
     else:
-        is_explained = slowdown > pace.factor()
-    return "" if is_explained else f"it accounts for a slowdown of at most {slowdown:.1f}×; {pace.describe()}"
+        is_explained = slowdown > timeout_scaling.factor()
+    return (
+        ""
+        if is_explained
+        else f"it accounts for a slowdown of at most {slowdown:.1f}×; {timeout_scaling.describe()}"
+    )
 
 
 def _too_many_failed(

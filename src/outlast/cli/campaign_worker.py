@@ -12,7 +12,7 @@ import json
 import signal
 import sys
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.cli.main import run
 from outlast.run.kept_lab import KEPT_LAB, KeptLab
 
@@ -23,7 +23,7 @@ def serve(kept: KeptLab) -> None:
         asked = json.loads(line)
         KEPT_LAB.set(kept if asked["reuse"] else None)
         kept.is_reused = False
-        pace.factor.cache_clear()  # the machine may have become busier
+        timeout_scaling.factor.cache_clear()  # the machine may have become busier
         code = run(["-q", *asked["words"], "--json"])
         _exit_on_sigterm()  # the run's event loop has reset the handler
         sys.stdout.write(json.dumps({"exit": code, "reused": kept.is_reused}) + "\n")

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.early_exit import failing_on_exit
 from outlast.clusters.lookup import lab_folder, write_spec
@@ -224,8 +224,8 @@ async def bring_up(
     if folder.exists():
         raise _taken(name)
     ports = pinned_ports(spec)
-    if pace.factor() > 1:
-        progress(pace.describe())
+    if timeout_scaling.factor() > 1:
+        progress(timeout_scaling.describe())
     start = now_ns()
     plan = _lab_plan(spec, ports)
     try:

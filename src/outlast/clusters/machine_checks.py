@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.clusters import installation, lookup, trial
+from outlast.clusters import import_check, installation, lookup
 from outlast.clusters.diagnosis import CheckState, Diagnosis, MachineCheck, is_well
 from outlast.errors import OutlastError, UnavailableError
 from outlast.hosts import runtimes
@@ -233,7 +233,7 @@ def _leftovers() -> list[Diagnosis]:
 CHECKS: Final[Sequence[MachineCheck]] = (
     _platform,
     _python,
-    trial.try_libraries,
+    import_check.try_libraries,
     _loop_devices,
     _systems,
     installation.optional_parts,

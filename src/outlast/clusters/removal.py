@@ -18,7 +18,7 @@ from outlast.hosts import runtimes
 from outlast.hosts.docker.endpoint import selection_kept
 from outlast.hosts.residue import find_residue, take_census
 from outlast.hosts.state import STARTED_PROJECT, labs_folder, state_folder
-from outlast.pace import scaled_deadline_ns
+from outlast.timeout_scaling import scaled_deadline_ns
 
 GONE_TIMEOUT_S: Final = 5.0
 

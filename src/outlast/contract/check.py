@@ -18,8 +18,8 @@ from outlast.config.loader import stored_drill
 from outlast.errors import ConfigError
 from outlast.history.history import FinalRead, History
 from outlast.history.sketch import sketch
-from outlast.pace import scaled
 from outlast.run.checks import make_checkers
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 _TIMEOUT_S: Final = 30.0

@@ -11,7 +11,7 @@ from typing import ClassVar, Final
 
 import pytest
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.contract.labs import LabContract
 from outlast.errors import ConfigError, StalledError
 from outlast.faults import journal

@@ -14,16 +14,16 @@ from typing import ClassVar, Final
 
 import pytest
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.contract.labs import LabContract
 from outlast.faults import journal
 from outlast.faults.base import with_defaults
 from outlast.faults.host.host_state import bring_back
 from outlast.faults.process.stop_all import StopAll
 from outlast.hosts.residue import take_census
-from outlast.pace import scaled
 from outlast.systems.base import CAPABILITIES, Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
+from outlast.timeout_scaling import scaled
 
 _PRINT_PRIMARY: Final = """
 import asyncio, sys

@@ -17,10 +17,10 @@ from outlast.config.zones import ZONE
 from outlast.errors import ClusterError
 from outlast.faults.base import Fault
 from outlast.history.fast_forward import DetectionSkip
-from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster
 from outlast.systems.detection import SkipsDetection
 from outlast.systems.registry import is_external, system
+from outlast.timeout_scaling import scaled_deadline_ns
 
 STORE_TIMEOUT_S: Final = 5.0
 """Long enough for the DCS to elect a new leader, in case its old leader lost power together with the node."""

@@ -23,11 +23,11 @@ from outlast.faults.registry import fault
 from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
-from outlast.pace import scaled_deadline_ns
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.operator_log import restrictions_in
 from outlast.systems.safety import adapted
+from outlast.timeout_scaling import scaled_deadline_ns
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0

@@ -1,4 +1,7 @@
-"""Lists the targets that a fault accepts in general. ``aim.py`` validates a target for a particular cluster."""
+"""Lists the targets that a fault accepts in general.
+
+``target_validation.py`` validates a target for a particular cluster.
+"""
 
 from __future__ import annotations
 

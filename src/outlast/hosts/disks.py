@@ -27,7 +27,7 @@ from outlast.files import atomic_path
 from outlast.hosts import throttle
 from outlast.hosts.base import DiskPace
 from outlast.hosts.mounts import mount_points_below, mounts
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 FOLDER: Final = throttle.FOLDER
 SIZE_BYTES: Final = 2 * 1024**3

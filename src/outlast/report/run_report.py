@@ -17,8 +17,8 @@ from outlast.checkers.availability._connections import NEW_CONNECTIONS, longest_
 from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.base import Verdict
 from outlast.checkers.fast_forward import flattered_limit
-from outlast.checkers.too_busy import figures as lateness_figures
-from outlast.checkers.too_busy import unsent_share
+from outlast.checkers.overload import figures as lateness_figures
+from outlast.checkers.overload import unsent_share
 from outlast.config.traits import traits_of
 from outlast.history._lab_differences import LabDifference, differences_in
 from outlast.history.access import _counted_once, with_function, writes

@@ -28,7 +28,7 @@ from outlast.report.findings import CheckResult
 from outlast.run._stored_configuration import known_secrets
 from outlast.run._timeout_cause import TIMEOUTS_EXCEED_LIMIT
 from outlast.run.differences import rendered_cluster
-from outlast.run.said import what_was_said
+from outlast.run.log_excerpts import what_was_said
 from outlast.run.setting_changes import with_setting_change
 from outlast.systems.base import Cluster, Role
 from outlast.systems.registry import SYSTEMS

@@ -10,28 +10,28 @@ from typing import Any, Final
 
 from outlast.checkers.availability.rejoin import back_in_service
 from outlast.checkers.base import Finding
-from outlast.checkers.too_busy import excused
+from outlast.checkers.overload import excused
 from outlast.clusters import lookup
 from outlast.clusters.observation import Observer
 from outlast.config import to_document
 from outlast.errors import AbortedError, ClusterError
 from outlast.history.history import FaultRecord, excused_nodes
 from outlast.history.store import RECORDINGS
-from outlast.pace import unscaled
+from outlast.run.aborted_runs import Unjudged, error_finding, store_unjudged
 from outlast.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
 from outlast.run.live_feed import LiveFeed, announced
 from outlast.run.load import Load
 from outlast.run.loop import RunDriver, Subject, run_loop
-from outlast.run.own_watch import OwnWatch
+from outlast.run.overload_monitor import OwnWatch
 from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
-from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs, require_sound_route
 from outlast.systems.safety import GuardsFaults, within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
+from outlast.timeout_scaling import unscaled
 
 SEEN_TIMEOUT_S: Final = 3.0
 

@@ -11,8 +11,8 @@ from typing import Final
 from outlast.clock import now_ns, seconds_between
 from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
 from outlast.history.history import JSON, FaultRecord, Said
+from outlast.run.log_excerpts import folded_lines
 from outlast.run.node_logs import FOLDER
-from outlast.run.said import folded_lines
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs
 

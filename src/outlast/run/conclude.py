@@ -20,11 +20,11 @@ from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast.checkers.definition import LIMITS, definition_of
 from outlast.checkers.fast_forward import with_fast_forward
 from outlast.checkers.fault_effects import unless_unhealed
-from outlast.checkers.too_busy import AsPlanned, excused
+from outlast.checkers.overload import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, seconds_until, timestamp
+from outlast.clusters.health import wait_until_whole
 from outlast.clusters.stopped_members import start_stopped
 from outlast.clusters.versions import postgres_version, versions
-from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, to_document
 from outlast.config.stored import stored_nodes
 from outlast.errors import ClusterError
@@ -46,7 +46,6 @@ from outlast.history.history import (
 from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
-from outlast.pace import scaled
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
@@ -64,6 +63,7 @@ from outlast.run.request import RunRequest
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.systems.remote import require_sound_route
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS
 from outlast.workloads._programs import ProgramRun, RunsProgram
 from outlast.workloads.config import WorkerConfig

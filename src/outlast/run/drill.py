@@ -12,7 +12,7 @@ from outlast.checkers.availability.growth import Growth
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Checker
 from outlast.checkers.combined import innermost
-from outlast.checkers.too_busy import outage_grace_s
+from outlast.checkers.overload import outage_grace_s
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.observation import Observer
 from outlast.faults.base import Fault
@@ -22,15 +22,15 @@ from outlast.history.store import load_run
 from outlast.moved import moved_names
 from outlast.notify.notifier import notifying
 from outlast.report.load_end import LOAD_END, LoadEnd
-from outlast.run.by_hand import BY_HAND, Bystander
 from outlast.run.cluster_subject import ClusterSubject
 from outlast.run.conclude import More, RunRecord, RunResult
 from outlast.run.load import Load
 from outlast.run.loop import RunDriver
+from outlast.run.manual_drill import BY_HAND, Bystander
 from outlast.run.manual_nemesis import ManualNemesis
 from outlast.run.nemesis import Nemesis
 from outlast.run.operator import operator
-from outlast.run.own_watch import OwnWatch
+from outlast.run.overload_monitor import OwnWatch
 from outlast.run.prepare import PreparedDrill
 from outlast.run.process_watch import ProcessWatch
 from outlast.run.recovery_watch import RecoveryWatch

@@ -23,14 +23,14 @@ from outlast.former_name import own_versions
 from outlast.history.history import History
 from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.run.aborted_runs import error_finding, recorded_ops
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.conclude import More, RunRecord, RunResult, RunStart, judge_and_store
 from outlast.run.loop import RunDriver, Subject, run_loop
 from outlast.run.request import RunRequest
 from outlast.run.stated_limits import judgeable
-from outlast.run.unjudged import error_finding, recorded_ops
 from outlast.systems.base import Progress
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
 from outlast.workloads.config import WORKER_ENV, WorkerConfig

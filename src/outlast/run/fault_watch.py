@@ -12,9 +12,9 @@ from outlast.errors import OutlastError
 from outlast.faults.base import End, Fault, Injection, Mechanism
 from outlast.faults.probes import booted_ns
 from outlast.history.history import Ending, FaultRecord
-from outlast.pace import scaled
 from outlast.systems.base import Cluster
 from outlast.systems.safety import GuardsFaults
+from outlast.timeout_scaling import scaled
 
 PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1

@@ -22,10 +22,10 @@ from outlast.faults.fast_forward import skip_detection
 from outlast.faults.targets import aimed_params, resolve
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.run.fault_watch import ends, explained, interruption
 from outlast.systems.base import Cluster
 from outlast.systems.safety import adapted
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0

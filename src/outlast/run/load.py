@@ -24,10 +24,10 @@ from outlast.hosts.base import Host, Process, Program
 from outlast.hosts.netns.host import NetnsHost
 from outlast.hosts.state import runs_folder
 from outlast.moved import moved_names
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.systems.base import Cluster
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.safety import ConfinesLoad
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.workloads import WORKLOADS
 from outlast.workloads._programs import ProgramRun, RunsProgram
 from outlast.workloads.base import Companion, LoadContext, Workload, _ProbesConnections

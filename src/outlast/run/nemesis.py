@@ -19,13 +19,13 @@ from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.history.history import FaultRecord
-from outlast.pace import unscaled
 from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import unscaled
 from outlast.units import NS_PER_S
 
 FAILOVER_GRACE_S: Final = 15.0

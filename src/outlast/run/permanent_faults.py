@@ -15,11 +15,11 @@ from outlast.errors import ConfigError, OutlastError
 from outlast.faults import journal
 from outlast.faults.base import Fault, Mechanism
 from outlast.faults.registry import fault
-from outlast.pace import scaled
 from outlast.run.injections import HEAL_TIMEOUT_S, OpenInjection
 from outlast.run.operator import script_folders
 from outlast.systems.base import Cluster
 from outlast.systems.operator_log import Restrictions, restricted
+from outlast.timeout_scaling import scaled
 
 _ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
 """One-time faults that can still be permanent, because their process stays down until something starts it."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast.clusters import lifecycle
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, check_targets
 from outlast.errors import ConfigError
 from outlast.faults.base import Mechanism

@@ -12,7 +12,7 @@ from outlast.errors import OutlastError
 from outlast.history.history import Said
 from outlast.hosts.base import Host, ProcessInfo
 from outlast.moved import moved_names
-from outlast.run.said import LineGroups
+from outlast.run.log_excerpts import LineGroups
 from outlast.systems.base import Cluster
 from outlast.systems.wait import stop_polling
 

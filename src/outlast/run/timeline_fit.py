@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import DrillSpec, TimelineEntry
 from outlast.errors import UnavailableError, UnsuitableError
-from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.scope import Scope
+from outlast.faults.target_validation import check_injection
 from outlast.run.load import CLIENT_HOST
 from outlast.systems.base import Cluster
 from outlast.systems.safety import ConfinesLoad, adapted

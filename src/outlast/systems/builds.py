@@ -13,9 +13,9 @@ from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.moved import moved_names
-from outlast.pace import scaled
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program, self_description
 from outlast.systems.registry import system
+from outlast.timeout_scaling import scaled
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:

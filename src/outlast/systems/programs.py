@@ -11,8 +11,8 @@ from outlast.errors import UnavailableError
 from outlast.extras import checkout
 from outlast.hosts.runtimes import image_files, image_output
 from outlast.moved import moved_names
-from outlast.pace import scaled
 from outlast.registry import MachineProgram, Registry
+from outlast.timeout_scaling import scaled
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")

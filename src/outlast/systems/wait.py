@@ -10,8 +10,8 @@ from typing import Any
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.errors import ClusterError, StalledError
 from outlast.files import last_lines
-from outlast.pace import scaled
 from outlast.systems.base import Cluster, HasLogs
+from outlast.timeout_scaling import scaled
 
 POLL_S = 0.05
 POLL_SHARE = 0.01

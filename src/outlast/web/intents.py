@@ -16,9 +16,9 @@ from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.experiments.single_drill import requested_cluster
 from outlast.faults import journal
-from outlast.faults.aim import check_injection
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
+from outlast.faults.target_validation import check_injection
 from outlast.faults.targets import check_link_target, resolve
 from outlast.history.history import JSON
 from outlast.run.request import RunRequest

@@ -21,7 +21,7 @@ from outlast._secrets import redacted_command
 from outlast.clock import wall_ms
 from outlast.errors import ConfigError
 from outlast.history.history import JSON
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 RUNNING_MAX: Final = 8
 KEPT_MAX: Final = 50

@@ -24,7 +24,7 @@ from outlast.history.live import Live, read_live
 from outlast.hosts.state import labs_folder
 from outlast.net.base import Rule
 from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
-from outlast.plugins.postgres.servers.refused import allowed_rows
+from outlast.plugins.postgres.servers.restricted_functions import allowed_rows
 from outlast.plugins.postgres.servers.views import Connection, server_view, within
 from outlast.systems.base import Cluster, HasLeaderRecord, HasServers, Role
 from outlast.systems.wait import stop_polling

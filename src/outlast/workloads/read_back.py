@@ -16,7 +16,7 @@ import numpy as np
 from outlast.clock import now_ns
 from outlast.errors import ClusterError, ConfigError, OutlastError
 from outlast.history.history import FinalRead
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_client import Contents
 from outlast.workloads.protocol_registry import factory_of

@@ -15,8 +15,8 @@ from outlast.errors import ClusterError
 from outlast.history.history import FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.hosts.base import Host, Program
-from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster, HasContents, HasPrimary
+from outlast.timeout_scaling import scaled_deadline_ns
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_registry import factory_of
 

@@ -16,10 +16,10 @@ from waiting import until_async
 from outlast.clusters import lookup
 from outlast.config import load_cluster
 from outlast.faults import journal
-from outlast.faults.aim import check_injection
 from outlast.faults.base import Injection, with_defaults
 from outlast.faults.process.process_signal import find
 from outlast.faults.registry import fault
+from outlast.faults.target_validation import check_injection
 from outlast.faults.targets import resolve
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasServers

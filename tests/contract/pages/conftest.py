@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from skips import cannot, require
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 CHROMIUM = "/usr/bin/chromium"
 ARGUMENTS = [

@@ -19,7 +19,7 @@ from waiting import for_s, until
 
 from outlast.clock import now_ns
 from outlast.history.live import FILE, POINTER, Live
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 

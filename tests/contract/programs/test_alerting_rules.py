@@ -12,10 +12,10 @@ import pytest
 from skips import needs
 
 from outlast.config import load_cluster
-from outlast.pace import scaled
 from outlast.plugins.monitoring import alertmanager, prometheus
 from outlast.plugins.monitoring.jobs import jobs, receiver
 from outlast.plugins.monitoring.services import with_monitoring
+from outlast.timeout_scaling import scaled
 
 RULES = Path(str(files("outlast.plugins.monitoring") / "rules"))
 needs_promtool = needs("promtool")

@@ -19,9 +19,9 @@ from program import outlast, outlast_in_process
 from skips import needs
 
 from outlast.config import load_cluster
-from outlast.pace import scaled
 from outlast.plugins.monitoring.grafana import program as grafana
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+from outlast.timeout_scaling import scaled
 
 SERVICES = "--set=services=[{name: prometheus, kind: prometheus}, {name: grafana, kind: grafana}]"
 UP = ("up", "etcd", "--name=lab", "--set=ports={}", SERVICES)

@@ -14,7 +14,7 @@ import pytest
 from confluent_kafka import Producer
 from minio_server import running_minio
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from raftlog.config import ObjectStoreSettings
 from raftlog.errors import ConfigError, RaftlogError
 from raftlog.snapshot.bucket import Bucket

@@ -25,7 +25,7 @@ from confluent_kafka.admin._config import ConfigResource
 from confluent_kafka.cimpl import NewPartitions, NewTopic
 from skips import cannot, needs
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, WaitTimeout, wait_for
 
 HERE = Path(__file__).parent / "clients"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from raftlog.cli import _parser
 from raftlog.config import NodeConfig, SecuritySettings, load
 from raftlog.kafka.apis import APIS

@@ -30,8 +30,8 @@ from scramp import ScramClient
 from skips import needs
 from waiting import until
 
-from outlast.pace import scaled
 from outlast.plugins.kafka.wire import record_batch
+from outlast.timeout_scaling import scaled
 from raftlog.cli import main
 from raftlog.config import load
 from raftlog.kafka.apis import APIS

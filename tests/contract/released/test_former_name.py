@@ -23,7 +23,7 @@ from outlast.config import load_cluster
 from outlast.former_name import PROGRAM_VARIABLE, own_versions
 from outlast.hosts.state import cache_folder, state_folder
 from outlast.notify import webhook
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 DOCUMENTED = {
     "api": "Cluster FoundCluster Injected Limits OwnCluster Recorded Recording cluster",

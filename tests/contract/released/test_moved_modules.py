@@ -10,7 +10,7 @@ from public_surface import released_names
 from tests.unit.config.importers.test_importers import Machine
 
 from outlast.moved import successors
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 RELEASED = released_names()
 
@@ -51,7 +51,7 @@ def test_a_module_that_moved_is_one_object_under_both_names():
 def test_a_module_that_became_a_package_keeps_its_names():
     from outlast.checkers.availability import Availability
 
-    assert Availability is import_module("outlast.checkers.availability.share").Availability
+    assert Availability is import_module("outlast.checkers.availability.success_rate").Availability
 
 
 def test_a_program_runs_under_its_old_name():

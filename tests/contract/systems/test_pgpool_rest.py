@@ -20,13 +20,13 @@ from waiting import until_async
 from outlast.clusters import lookup
 from outlast.clusters.service_registry import start_member
 from outlast.config import load_cluster
-from outlast.pace import scaled
 from outlast.plugins.pgpool import settings
 from outlast.plugins.pgpool.cluster import PgpoolCluster
 from outlast.plugins.pgpool.rest import program as rest
 from outlast.plugins.pgpool.system import TOOLS
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
+from outlast.timeout_scaling import scaled
 
 pytestmark = [
     pytest.mark.lab,

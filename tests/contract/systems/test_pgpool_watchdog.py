@@ -22,13 +22,13 @@ from outlast.faults.host.host_state import bring_back
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.hosts.base import Program
-from outlast.pace import scaled
 from outlast.plugins.pgpool.cluster import PgpoolCluster
 from outlast.plugins.pgpool.releases import broken_life_check
 from outlast.plugins.pgpool.rest.program import REST_USER
 from outlast.plugins.pgpool.settings import MAIN_PORT
 from outlast.plugins.pgpool.system import TOOLS
 from outlast.systems.wait import wait_for, wait_until_ready
+from outlast.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, needs(*TOOLS)]
 

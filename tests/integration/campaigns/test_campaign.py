@@ -16,7 +16,7 @@ import pytest
 from reports import run_of
 
 from outlast.checkers.base import Evidence, Verdict
-from outlast.checkers.too_busy import TOO_BUSY
+from outlast.checkers.overload import TOO_BUSY
 from outlast.cli.main import run
 from outlast.errors import HistoryError, UnavailableError
 from outlast.experiments.campaigns.campaign import Campaign, Until

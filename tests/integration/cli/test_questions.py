@@ -13,7 +13,7 @@ from terminal import Talk
 
 from outlast.config import load_cluster, preset_names
 from outlast.config.writing import written
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.timeout(120)
 

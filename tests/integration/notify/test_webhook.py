@@ -16,7 +16,7 @@ import pytest
 from outlast.errors import ConfigError
 from outlast.notify import webhook
 from outlast.notify.webhook import TRIES, Receiver, Sender
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from raftlog.testing.ports import free_ports
 
 

@@ -15,10 +15,10 @@ import pytest
 from outlast.clock import now_ns
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism
-from outlast.pace import factor
 from outlast.run.nemesis import Nemesis
 from outlast.run.plan import PlannedInjection
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import factor
 from outlast.units import NS_PER_S
 
 SECOND_NS = int(factor() * NS_PER_S)

@@ -9,7 +9,7 @@ from histories import s
 
 from outlast.clusters.observation import Observer
 from outlast.history.history import NodeObservation
-from outlast.plugins.postgres.soak.director import OBSERVATIONS_A_NODE
+from outlast.plugins.postgres.soak.runner import OBSERVATIONS_A_NODE
 from outlast.plugins.postgres.soak.validation import Counts, Validation
 from outlast.systems.base import Cluster
 

@@ -12,7 +12,7 @@ import pytest
 
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 
 PLUGIN = """

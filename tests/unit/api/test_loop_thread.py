@@ -13,7 +13,7 @@ from waiting import for_s, forever, until_async
 
 from outlast.api.loop_thread import LoopThread
 from outlast.errors import ClusterError, HarnessError
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from histories import Story, fault, refused, steady
 from reports import run_of
 
 from outlast.checkers.availability.outage import Outage
-from outlast.checkers.availability.share import Availability
+from outlast.checkers.availability.success_rate import Availability
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.checkers.fast_forward import with_fast_forward

@@ -10,7 +10,7 @@ from histories import Story, fault, refused, s, seen, steady
 
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.too_busy import TOO_BUSY, excused, outage_grace_s, unsent_share
+from outlast.checkers.overload import TOO_BUSY, excused, outage_grace_s, unsent_share
 from outlast.history.history import History
 from outlast.history.lateness import Lateness
 from outlast.history.op import UNSENT
@@ -161,5 +161,5 @@ def test_promotions_are_weighed_against_the_fault_and_the_managers_timeouts(
 def test_a_timeout_is_excused_only_if_the_slowdown_exceeds_its_extension(
     monkeypatch: pytest.MonkeyPatch, factor: float, verdict: Verdict
 ) -> None:
-    monkeypatch.setattr("outlast.pace.factor", lambda: factor)
+    monkeypatch.setattr("outlast.timeout_scaling.factor", lambda: factor)
     assert judged(Finding("experiment", FAIL, "timed out"), busy(0.75)).verdict is verdict

@@ -9,7 +9,7 @@ import pytest
 from program import outlast_in_process
 
 from outlast.clusters import lifecycle
-from outlast.clusters.unstarted import PlannedLab, unstarted
+from outlast.clusters.capability_stub import PlannedLab, unstarted
 from outlast.config import drill_suites, load_cluster, load_drill
 from outlast.config.writing import written_drill
 from outlast.errors import ConfigError

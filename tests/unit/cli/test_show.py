@@ -13,10 +13,10 @@ from outlast.checkers.definition import LIMITS
 from outlast.cli.main import COMMANDS, COMMON, FIRST_STEPS
 from outlast.cli.tools.description_text import as_text
 from outlast.cli.tools.show import SHOWABLE
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import SYMBOLIC_TARGETS, load_cluster
-from outlast.faults.aim import _symbolic
 from outlast.faults.registry import faults
+from outlast.faults.target_validation import _symbolic
 from outlast.faults.valid_targets import SYMBOLIC, valid_targets
 from outlast.run.load import CLIENT_HOST
 from outlast.workloads import WORKLOADS

@@ -14,7 +14,7 @@ import pytest
 import trustme
 
 from outlast.errors import ClusterError, ConfigError
-from outlast.hosts.attached import carried
+from outlast.hosts.attached import remote_agent
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.attachment import read_file
 from outlast.plugins.attached.discovery import discover
@@ -88,8 +88,8 @@ def test_the_agent_finds_only_the_manager_of_a_data_directory(
     tmp_path: Path, managers: dict[str, int]
 ) -> None:
     for name, pid in managers.items():
-        assert [one[0] for one in carried.processes(f"boss of {tmp_path.resolve() / name}")] == [pid]
-    assert carried.processes(f"boss of {tmp_path}/whose-manager-is-dead") == []
+        assert [one[0] for one in remote_agent.processes(f"boss of {tmp_path.resolve() / name}")] == [pid]
+    assert remote_agent.processes(f"boss of {tmp_path}/whose-manager-is-dead") == []
 
 
 def test_certificate_paths_are_relative_to_the_file(tmp_path: Path) -> None:

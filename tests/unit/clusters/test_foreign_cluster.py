@@ -9,7 +9,7 @@ import pytest
 from outlast.plugins.postgres.servers.failover_cost import failovers
 from outlast.plugins.postgres.servers.foreign_cluster import describe
 from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
-from outlast.plugins.postgres.servers.sighting import ServerSighting
+from outlast.plugins.postgres.servers.remote_probe import ServerSighting
 from outlast.plugins.postgres.servers.views import ServerView
 
 MIB = 1024**2

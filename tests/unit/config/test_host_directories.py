@@ -7,7 +7,7 @@ import pytest
 from program import outlast_in_process
 from sound_files import write
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import load_cluster
 from outlast.faults.registry import fault
 from outlast.history._lab_differences import described

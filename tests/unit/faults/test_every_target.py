@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.clusters.unstarted import PlannedLab, unstarted
+from outlast.clusters.capability_stub import PlannedLab, unstarted
 from outlast.config import SYMBOLIC_TARGETS, load_cluster
 from outlast.errors import UnavailableError
-from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault, faults
+from outlast.faults.target_validation import check_injection
 from outlast.plugins.postgres.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.systems.base import Cluster

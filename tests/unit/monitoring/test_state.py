@@ -8,7 +8,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from outlast.history.live import Live, LiveFault
-from outlast.pace import scaled
 from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
 from outlast.plugins.monitoring.exporter.main import note_alerts
 from outlast.plugins.monitoring.exporter.metrics import exposition
@@ -16,6 +15,7 @@ from outlast.plugins.monitoring.exporter.probes import EXPORTER_PROBES
 from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
 from outlast.plugins.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
 from outlast.plugins.pg_auto_failover.exporter import STATE_CODES, manager_sample
+from outlast.timeout_scaling import scaled
 
 S = 1_000_000_000
 SAMPLE = NodeSample(False, 1, 1000, False, (), (), 3, 0, 0, 0, 10, 0, 0, 5, 0, 0, 0, 100)

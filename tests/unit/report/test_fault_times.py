@@ -7,7 +7,7 @@ from dataclasses import replace
 from histories import ops
 from pages import partition_history
 
-from outlast.checkers.availability.real_ends import healed_at_real_ends
+from outlast.checkers.availability.fault_end_times import healed_at_real_ends
 from outlast.checkers.availability.rejoin import Rejoin
 from outlast.checkers.base import Verdict
 from outlast.history.history import Ending, FaultRecord, History, NodeObservation

@@ -21,12 +21,12 @@ from outlast.errors import ClusterError, HostError, OutlastError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.registry import fault, faults
 from outlast.history.history import Ending, History
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.postgres.faults.sql_fault import SqlError
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import Nemesis
 from outlast.run.plan import PlannedInjection
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled_deadline_ns
 
 
 class Switch(Fault):

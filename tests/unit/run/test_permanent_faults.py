@@ -11,7 +11,7 @@ from histories import Story, content, fault, seen, steady
 from outlast.checkers.base import Verdict
 from outlast.checkers.durability.replicas_equal import ReplicasEqual
 from outlast.checkers.fault_effects import FaultEffects
-from outlast.clusters.wholeness import remaining
+from outlast.clusters.health import remaining
 from outlast.config import load_cluster, load_drill
 from outlast.errors import ConfigError
 from outlast.history.history import History, NodeContent

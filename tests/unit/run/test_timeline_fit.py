@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import load_cluster, load_drill
 from outlast.errors import UnsuitableError
 from outlast.run.timeline_fit import check_timeline_fits

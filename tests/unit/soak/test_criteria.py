@@ -13,11 +13,11 @@ import numpy as np
 import pytest
 from histories import s
 
-from outlast.checkers.availability.errors_outside import ErrorsOutside
 from outlast.checkers.availability.promotions import Promotions, UnplannedPromotions
 from outlast.checkers.availability.replay_lag import ReplayLag
+from outlast.checkers.availability.unexpected_errors import ErrorsOutside
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.too_busy import excused
+from outlast.checkers.overload import excused
 from outlast.config import load_cluster
 from outlast.config.cluster import NodeSpec
 from outlast.history.formats.events import EventPairer
@@ -37,7 +37,7 @@ from outlast.plugins.postgres.soak.figures import (
 )
 from outlast.plugins.postgres.soak.plan import SoakTimes
 from outlast.plugins.postgres.soak.rotation import Rotation
-from outlast.plugins.postgres.soak.rows_as_acked import RowsAsAcked
+from outlast.plugins.postgres.soak.row_checker import RowsAsAcked
 from outlast.plugins.postgres.soak.summary import figure_lines, role_words
 from outlast.plugins.postgres.soak.validation import Counts, Validation, not_healthy
 from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROWS, UPDATE

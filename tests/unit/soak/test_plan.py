@@ -6,7 +6,7 @@ import pytest
 
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
-from outlast.plugins.postgres.soak.diary import node_line, progress_line
+from outlast.plugins.postgres.soak.log_files import node_line, progress_line
 from outlast.plugins.postgres.soak.plan import SoakTimes, promotable, rotation, soak_drill
 
 NODES = [f"pg-node-{number}" for number in range(1, 7)]

@@ -6,15 +6,15 @@ from io import StringIO
 import pytest
 from rich.console import Console
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import load_cluster
 from outlast.experiments.suites.suite import Stage
 from outlast.history.store import load_run
 from outlast.plugins.postgres.suites.queries import failover_finding
 from outlast.report.terminal import print_brief
+from outlast.run.aborted_runs import Unjudged, code_report
 from outlast.run.cause_rules import explained_again
 from outlast.run.request import RunRequest
-from outlast.run.unjudged import Unjudged, code_report
 
 
 def finding_for(took_s, *settings):

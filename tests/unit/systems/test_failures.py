@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, load_cluster
 from outlast.config.loader import load_drill_to_run, preset_names
 from outlast.config.writing import written_drill

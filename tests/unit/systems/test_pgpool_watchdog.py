@@ -13,7 +13,7 @@ from outlast.clusters.exports import config_files
 from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins.compose.export.project import compose_project
-from outlast.plugins.pgpool import lease, orders, settings
+from outlast.plugins.pgpool import agent_protocol, lease, settings
 from outlast.plugins.pgpool.system import PgpoolSystem
 from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.plugins.streaming.leadership import Leadership, Record
@@ -89,7 +89,7 @@ def test_the_newest_copy_of_the_record_wins(tmp_path: Path) -> None:
 
 
 def test_a_lease_is_granted_to_the_recorded_primary_unless_its_term_is_withheld(tmp_path: Path) -> None:
-    (tmp_path / orders.CONFIG).write_text(json.dumps({"lease_s": 5}))
+    (tmp_path / agent_protocol.CONFIG).write_text(json.dumps({"lease_s": 5}))
     Leadership(tmp_path).write(Record("one"))
     assert [lease.grants(tmp_path, node) for node in ("one", "two")] == [True, False]
     lease.withhold(tmp_path, 1)

@@ -10,7 +10,7 @@ import pytest
 from outlast.config.loader import load_cluster
 from outlast.errors import UnavailableError
 from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pgpool import command, export, orders, releases, settings
+from outlast.plugins.pgpool import agent_protocol, command, export, releases, settings
 from outlast.plugins.pgpool.system import SYSTEM
 from outlast.plugins.streaming.leadership import Leadership, Record
 
@@ -82,11 +82,11 @@ def test_a_repeated_failover_command_does_not_fence_a_primary_that_is_attached(
         sent.append((address, order["do"]))
         return {"was_running": False, "running": False}
 
-    monkeypatch.setattr(orders, "read_config", lambda _folder: config)
-    monkeypatch.setattr(orders, "tell", tell)
+    monkeypatch.setattr(agent_protocol, "read_config", lambda _folder: config)
+    monkeypatch.setattr(agent_protocol, "tell", tell)
     Leadership(tmp_path).write(Record("b", 2, ()))
     (tmp_path / command.STATUS).write_text(status)
-    with pytest.raises(orders.CommandError, match="failover aborted") if fenced else nullcontext():
+    with pytest.raises(agent_protocol.CommandError, match="failover aborted") if fenced else nullcontext():
         command.Commands(tmp_path).failover(1, new_main, command.UNKNOWN)
     assert (("b", "fence") in sent) == fenced
 

@@ -9,7 +9,7 @@ from reports import run_of
 
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.fault_effects import FaultEffects, unless_unhealed
-from outlast.checkers.too_busy import TOO_BUSY, AsPlanned, excused, too_busy, unsent_share
+from outlast.checkers.overload import TOO_BUSY, AsPlanned, excused, too_busy, unsent_share
 from outlast.experiments.suites.expected import Expected, judged
 from outlast.history.history import Ending
 from outlast.history.lateness import Lateness

@@ -11,7 +11,7 @@ from outlast.checkers._programs.downtime import ProgramOutage, _is_steady, _paus
 from outlast.checkers._programs.losses import ProgramLosses, ProgramSplitBrain, SqlChecks
 from outlast.checkers._programs.requests import OnProgram, record_of
 from outlast.checkers.availability.command import ENDED
-from outlast.checkers.availability.errors_outside import ErrorsOutside
+from outlast.checkers.availability.unexpected_errors import ErrorsOutside
 from outlast.checkers.definition import Terms
 from outlast.config.loader import stored_drill
 from outlast.history._programs import IdComparison, ProgramRecord, commit_function

@@ -15,11 +15,11 @@ import pytest
 from outlast.config import DrillSpec, load_cluster
 from outlast.errors import ConfigError, UnavailableError
 from outlast.history.history import FinalRead, NodeContent
-from outlast.pace import scaled
 from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 from outlast.run.final_read import final_reader
 from outlast.run.prepare import check_workloads, plan_drill
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS, Workload
 from outlast.workloads.base import FinishedLoad, numbered_invocations
 from outlast.workloads.protocol_registry import spoken

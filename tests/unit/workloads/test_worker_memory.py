@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 
 DROPS_A_CYCLE = """

@@ -10,7 +10,6 @@ from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitK
 if TYPE_CHECKING:
     from outlast.checkers.availability import (
         command,
-        errors_outside,
         growth,
         outage,
         priorities,
@@ -19,17 +18,18 @@ if TYPE_CHECKING:
         rejoin,
         replay_lag,
         requests,
-        share,
         steady,
+        success_rate,
+        unexpected_errors,
     )
     from outlast.checkers.base import Checker
     from outlast.checkers.definition import Terms, WorkloadTraits
 else:
-    command, errors_outside, growth, outage, priorities, promotions = OnDemand.each(
-        __package__, "command errors_outside growth outage priorities promotions"
+    command, unexpected_errors, growth, outage, priorities, promotions = OnDemand.each(
+        __package__, "command unexpected_errors growth outage priorities promotions"
     )
-    quorum, rejoin, replay_lag, requests, share, steady = OnDemand.each(
-        __package__, "quorum rejoin replay_lag requests share steady"
+    quorum, rejoin, replay_lag, requests, success_rate, steady = OnDemand.each(
+        __package__, "quorum rejoin replay_lag requests success_rate steady"
     )
 
 _COUNT, _SECONDS, _SHARE = LimitKind.COUNT, LimitKind.SECONDS, LimitKind.SHARE
@@ -64,7 +64,7 @@ def _errors(
     name: str, access: str, default: int | None, rank: int, suits: Callable[[WorkloadTraits], bool]
 ) -> CheckDefinition:
     def make(terms: Terms) -> Checker:
-        checker = errors_outside.ErrorsOutside(name, (requests.REQUESTS,), terms.count(name))
+        checker = unexpected_errors.ErrorsOutside(name, (requests.REQUESTS,), terms.count(name))
         return terms.on_requests(checker, access, add_up=True)
 
     about = f"{access} that failed while no fault was active"
@@ -118,7 +118,9 @@ CHECKS: Final = (
     _errors("write_errors", "writes", None, 15, lambda workload: workload.has_writes),
     CheckDefinition(
         "availability",
-        lambda terms: terms.on_requests(share.Availability(requests.REQUESTS, terms.number("availability"))),
+        lambda terms: terms.on_requests(
+            success_rate.Availability(requests.REQUESTS, terms.number("availability"))
+        ),
         limit=LimitDefinition(
             "availability",
             _SHARE,

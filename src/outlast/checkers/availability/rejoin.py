@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from outlast.checkers.availability.real_ends import healed_at_real_ends
+from outlast.checkers.availability.fault_end_times import healed_at_real_ends
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import NO_POSITION, FaultRecord, History, NodeObservation, excused_nodes

@@ -21,9 +21,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from outlast.checkers.linearizable.element_lifetimes import Stays, next_free
 from outlast.checkers.linearizable.intervals import Decision, Violation, intervals
 from outlast.checkers.linearizable.models import Model
-from outlast.checkers.linearizable.stays import Stays, next_free
 from outlast.history.op import I64, Mask, Ops
 
 _TEST = "ordering the uniquely enqueued elements"

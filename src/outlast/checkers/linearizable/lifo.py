@@ -26,9 +26,9 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers.linearizable.element_lifetimes import Stays, next_free
 from outlast.checkers.linearizable.intervals import Decision, Violation, intervals
 from outlast.checkers.linearizable.models import Model
-from outlast.checkers.linearizable.stays import Stays, next_free
 from outlast.history.op import I64, Ops
 
 _TEST: Final = "ordering the uniquely pushed elements"

@@ -2,7 +2,7 @@
 
 Each checker first finds the anomalies that need no graph, and then searches the dependency graph for cycles.
 If that finds no violation, some levels also need a visibility check (visibility.py) or a search for a valid
-version order (no_order.py).
+version order (version_order_check.py).
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ from outlast.checkers.transactions.graph import (
     add_real_time,
 )
 from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.no_order import search_order
 from outlast.checkers.transactions.observed import CASES_SHOWN, Anomalies, Explainer, show
 from outlast.checkers.transactions.open_order import OpenOrder
 from outlast.checkers.transactions.rw_register import RegisterHistory
+from outlast.checkers.transactions.version_order_check import search_order
 from outlast.checkers.transactions.version_search import INITIAL
 from outlast.checkers.transactions.visibility import check_visibility
 from outlast.checkers.values import place_of

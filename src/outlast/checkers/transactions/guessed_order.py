@@ -27,8 +27,8 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from outlast.checkers.transactions.commit_time_estimates import Accesses, last_instants
 from outlast.checkers.transactions.graph import WR, GraphBuilder, add_process_order, add_real_time, components
-from outlast.checkers.transactions.instants import Accesses, last_instants
 from outlast.checkers.transactions.open_order import OpenOrder
 from outlast.clock import now_ns
 from outlast.history.op import I64, Mask, Outcome

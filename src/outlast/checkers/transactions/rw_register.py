@@ -9,7 +9,7 @@ only in part, by these rules:
   first. The same holds within each process at levels that require session order (see
   ``consistency.INFERRED``).
 
-no_order.py then checks whether the remaining versions can be ordered at all.
+version_order_check.py then checks whether the remaining versions can be ordered at all.
 
 Source: Elle, rw_register.clj (initial state, wfr-keys). Elle's linearizable-keys also uses reads. Here, the
 real-time edges find the same stale reads, with a better witness.

@@ -57,10 +57,10 @@ from outlast.report.run_report import RunReport
 from outlast.report.suite_report import CodeCheckReport
 from outlast.report.tap import tap
 from outlast.report.terminal import print_brief
-from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.kept_lab import KEPT_LAB
+from outlast.run.manual_drill import BY_HAND, by_hand_drill
 from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.credentials import _ONLY_OWN_CLIENTS

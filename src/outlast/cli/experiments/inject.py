@@ -26,16 +26,16 @@ from outlast.config.document import parse_value
 from outlast.config.target_lists import join_targets
 from outlast.errors import ConfigError, HostError
 from outlast.faults import journal
-from outlast.faults.aim import check_injection
 from outlast.faults.base import Injection, with_defaults
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
+from outlast.faults.target_validation import check_injection
 from outlast.history.history import means
-from outlast.pace import scaled, unscaled
 from outlast.run.injections import Injections
 from outlast.systems.base import Cluster
 from outlast.systems.safety import Reservable, adapted, in_use
 from outlast.systems.wait import wait_until_ready
+from outlast.timeout_scaling import scaled, unscaled
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON

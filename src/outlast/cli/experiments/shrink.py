@@ -13,7 +13,7 @@ from typing import Final
 import click
 
 from outlast._secrets import HIDDEN
-from outlast.checkers.too_busy import is_by_time
+from outlast.checkers.overload import is_by_time
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.options import OutputFile, collect, json_option, seed_option

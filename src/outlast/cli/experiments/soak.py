@@ -37,9 +37,9 @@ from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, load_cluster, split_overrides
 from outlast.errors import ClusterError, HistoryError, UnavailableError
 from outlast.history.history import JSON
-from outlast.plugins.postgres.soak.diary import Diary
-from outlast.plugins.postgres.soak.director import Director
+from outlast.plugins.postgres.soak.log_files import Diary
 from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings
+from outlast.plugins.postgres.soak.runner import Director
 from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport

@@ -31,7 +31,7 @@ from outlast.plugins.attached.platforms import PlatformRequest, platform_of
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
 from outlast.plugins.attached.spec import attached as attached_spec
 from outlast.plugins.attached.sync_mode import UNKNOWN
-from outlast.plugins.postgres.servers.refused import missing_figures
+from outlast.plugins.postgres.servers.restricted_functions import missing_figures
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON

@@ -23,8 +23,8 @@ from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.valid_targets import valid_targets
 from outlast.registry import default_system
-from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.checks import applied_limits, validate_checks
+from outlast.run.manual_drill import BY_HAND, by_hand_drill
 from outlast.workloads import WORKLOADS
 
 Description = dict[str, Any]

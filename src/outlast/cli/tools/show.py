@@ -21,7 +21,7 @@ from outlast.experiments.drill_formats import format_of
 from outlast.experiments.suites.definition import suite_names
 from outlast.faults.registry import FAULTS
 from outlast.history.wording import joined
-from outlast.run.by_hand import BY_HAND
+from outlast.run.manual_drill import BY_HAND
 from outlast.workloads import WORKLOADS
 
 

@@ -32,7 +32,7 @@ from outlast.experiments.drill_formats import format_of
 from outlast.history.wording import plural
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres.datasets.load import check_dataset
-from outlast.run.by_hand import BY_HAND
+from outlast.run.manual_drill import BY_HAND
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON

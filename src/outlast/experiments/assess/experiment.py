@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST

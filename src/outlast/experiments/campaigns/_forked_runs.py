@@ -20,7 +20,7 @@ from outlast.errors import UnavailableError
 from outlast.experiments.campaigns.executor import END_TIMEOUT_S, run_end
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.hosts.agent.syscalls import die_with_parent
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 
 class ForkServer:

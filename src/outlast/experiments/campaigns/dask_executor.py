@@ -31,7 +31,7 @@ from outlast.clock import now_ns
 from outlast.errors import HarnessError, UnavailableError
 from outlast.experiments.campaigns.executor import LocalExecutor
 from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 RESOURCE: Final = "labs"
 """The Dask resource with which a worker declares how many labs it can run at once."""

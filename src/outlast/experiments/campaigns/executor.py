@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
 
-from outlast.checkers.too_busy import WANTED_SHARE_MAX
+from outlast.checkers.overload import WANTED_SHARE_MAX
 from outlast.clock import now_ns, seconds_until
 from outlast.clusters.removal import sweep
 from outlast.errors import UnavailableError
@@ -26,7 +26,7 @@ from outlast.experiments.campaigns import _capacity
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.hosts.agent.syscalls import die_with_parent
 from outlast.hosts.state import RUNS
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 T = TypeVar("T")

@@ -46,10 +46,10 @@ from outlast.history.matrices import save_matrix
 from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import SKIPPED
+from outlast.run.aborted_runs import error_finding
 from outlast.run.drill import run_drill
 from outlast.run.prepare import check_fast_forward, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
-from outlast.run.unjudged import error_finding
 
 LAB: Final = "lab:"
 """The prefix that selects a running or attached lab instead of a system. The lab is used unchanged."""

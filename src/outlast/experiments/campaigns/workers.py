@@ -21,7 +21,7 @@ from outlast.clusters.removal import sweep
 from outlast.config import DrillSpec
 from outlast.experiments.campaigns.executor import END_TIMEOUT_S, LocalExecutor, run_end, start_outlast
 from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 LIGHT_RATE_PER_S: Final = 200
 _EXIT: Final = b'{"exit": '

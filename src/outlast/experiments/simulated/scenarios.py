@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any, Final
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast.errors import UnavailableError
 from outlast.experiments.campaigns.chaos import own_workload

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast.clusters import lifecycle, lookup
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.experiments.suites.definition import Suite, SuiteCheck

@@ -20,7 +20,7 @@ from typing import Final
 
 from outlast._secrets import redacted_command
 from outlast.checkers.base import Finding, Verdict, worst
-from outlast.checkers.too_busy import excused, figures
+from outlast.checkers.overload import excused, figures
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lifecycle, lookup
 from outlast.config import (
@@ -55,14 +55,14 @@ from outlast.registry import default_system
 from outlast.report.run_report import RunReport, run_report
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
 from outlast.routes.registry import with_route
+from outlast.run.aborted_runs import Unjudged, code_report, error_finding
 from outlast.run.checks import missing_checker_extra
 from outlast.run.drill import run_drill
 from outlast.run.operator import operator
-from outlast.run.own_watch import OwnWatch
+from outlast.run.overload_monitor import OwnWatch
 from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
-from outlast.run.unjudged import Unjudged, code_report, error_finding
 from outlast.systems.registry import is_external
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES, with_kinds

@@ -10,7 +10,7 @@ from typing import Final
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.clock import now_ns, seconds_between
-from outlast.clusters.wholeness import wait_until_whole
+from outlast.clusters.health import wait_until_whole
 from outlast.errors import ClusterError
 from outlast.experiments.suites.suite import Stage
 from outlast.faults.base import with_defaults

@@ -25,7 +25,7 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.state import cache_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 FILE: Final = "clock"
 SOURCE: Final = Path(__file__).with_name("clock.c")

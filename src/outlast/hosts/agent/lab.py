@@ -32,7 +32,7 @@ from outlast.hosts.agent.programs import Programs
 from outlast.hosts.agent.request_client import RequestClient, ask
 from outlast.hosts.base import Ability, Completed, Program, PublishedPort
 from outlast.hosts.ports import bind_port
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 STATE_NAME: Final = "lab.json"
 LOCK_NAME: Final = "lab.lock"

@@ -27,7 +27,7 @@ from outlast.files import write_atomic
 from outlast.hosts.agent import cgroups
 from outlast.hosts.agent.programs import Programs
 from outlast.hosts.base import Program
-from outlast.pace import scaled_deadline_ns
+from outlast.timeout_scaling import scaled_deadline_ns
 
 CONTROLLER: Final = "memory"
 FOLDER: Final = "memory"

@@ -17,7 +17,7 @@ from outlast.hosts.agent.clocks import HostClock
 from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.request_client import RequestClient, ask
 from outlast.hosts.base import Completed, ProcessInfo, Program
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 CALLED: Final = "outlast.hosts.agent.call_function"
 OUTPUT_BYTES_MAX: Final = 64 * 1024 * 1024

@@ -35,7 +35,7 @@ from outlast.net.ruleset import (
     remove_queue_table,
     silence_queue_table,
 )
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 _PROCESS: Final = "lab-queues"
 _ANSWER_TIMEOUT_S: Final = 1.0

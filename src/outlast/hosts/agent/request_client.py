@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.agent import messages
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 REQUEST_TIMEOUT_S: Final = 15.0
 

@@ -1,6 +1,6 @@
 """Multiplexes TCP connections over a pair of pipes. One file, standard library only, Python 3.9 or newer.
 
-Both ends use this module. The remote end receives its source over stdin, as the agent in carried.py does. It
+Both ends use this module. The remote end receives its source over stdin, as the agent in remote_agent.py does. It
 opens the connections that it is asked for, never listens on a port or writes a file, and exits when the pipe
 closes or stays silent for too long.
 """

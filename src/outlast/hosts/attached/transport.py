@@ -1,4 +1,4 @@
-"""Runs commands on a remote machine, and provides the client for the remote agent in carried.py."""
+"""Runs commands on a remote machine, and provides the client for the remote agent in remote_agent.py."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from types import ModuleType
 from typing import Any, Final
 
 from outlast.errors import HostError
-from outlast.hosts.attached import carried
-from outlast.pace import scaled
+from outlast.hosts.attached import remote_agent
+from outlast.timeout_scaling import scaled
 
 DOCKER: Final = "docker://"
 SILENCE_S: Final = 30.0
@@ -109,7 +109,7 @@ class CarriedAgent:
     @classmethod
     async def start(cls, name: str, access: MachineAccess) -> CarriedAgent:
         """Start the agent on a machine. Raises HostError with the output of ssh, sudo or the remote shell."""
-        agent = cls(name, await access.carry(name, carried))
+        agent = cls(name, await access.carry(name, remote_agent))
         try:
             await agent._exchange(0, b"", 0)
         except HostError as error:
@@ -153,7 +153,7 @@ class CarriedAgent:
         Returns the end of the transport's error output.
         """
         self._input.close()
-        await asyncio.wait([self._listener, self._errors], timeout=scaled(carried.WAIT_S))
+        await asyncio.wait([self._listener, self._errors], timeout=scaled(remote_agent.WAIT_S))
         said = (self._errors.result() if self._errors.done() else b"") or self._last_line
         for task in filter(None, (self._heart, self._listener, self._errors)):
             task.cancel()
@@ -162,7 +162,7 @@ class CarriedAgent:
         except TimeoutError:
             with contextlib.suppress(ProcessLookupError):
                 self._process.kill()
-        return " ".join(said[-carried.OUTPUT_BYTES :].decode(errors="replace").split())
+        return " ".join(said[-remote_agent.OUTPUT_BYTES :].decode(errors="replace").split())
 
     async def _exchange(self, number: int, request: bytes, takes_s: float) -> Any:
         reply = self._replies[number] = asyncio.get_running_loop().create_future()
@@ -190,7 +190,7 @@ class CarriedAgent:
             with contextlib.suppress(
                 ValueError, TypeError, KeyError
             ):  # a login script's output, or a late reply
-                greets = line.strip() == carried.GREETING.encode()
+                greets = line.strip() == remote_agent.GREETING.encode()
                 number, error, result = (0, None, None) if greets else json.loads(line)
                 self._replies[number].set_result((error, result))
 

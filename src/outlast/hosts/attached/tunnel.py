@@ -14,7 +14,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.hosts.attached import relay
 from outlast.hosts.attached.transport import _OLD_PYTHON, ANSWER_TIMEOUT_S, MachineAccess
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5

@@ -24,7 +24,7 @@ from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.files import write_atomic
 from outlast.hosts.docker.daemon import TIMEOUT_S, MissingError, address, ask_now, choose
 from outlast.hosts.state import STARTED_PROJECT
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 PROJECT: Final = "com.docker.compose.project"
 START_TIMEOUT_S: Final = 1800.0

@@ -24,7 +24,7 @@ from outlast.hosts.docker import health, interpreter
 from outlast.hosts.docker.daemon import MissingError, ask, ask_now
 from outlast.hosts.docker.image import machine_image, mounts, shared_folders
 from outlast.hosts.state import cache_folder, runs_folder
-from outlast.pace import scaled, scaled_deadline_ns
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 LAB_LABEL: Final = "org.outlast.lab"
 FOLDER_LABEL: Final = "org.outlast.folder"

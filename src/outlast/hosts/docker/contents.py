@@ -18,7 +18,7 @@ from outlast.hosts.docker import interpreter
 from outlast.hosts.docker.daemon import TIMEOUT_S, MissingError, ask_now
 from outlast.hosts.docker.image import LABEL, image_id
 from outlast.hosts.state import cache_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 _LIST: Final = """
 IFS=:

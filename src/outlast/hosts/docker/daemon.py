@@ -15,7 +15,7 @@ from outlast.errors import HostError, OutlastError, UnavailableError
 from outlast.extras import require
 from outlast.hosts.docker import endpoint
 from outlast.hosts.ports import port_holder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 API_MIN: Final = "1.40"
 """The API of Docker 19.03, the first release that supports non-recursive bind mounts."""

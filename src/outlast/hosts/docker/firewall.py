@@ -17,9 +17,9 @@ from typing import Final
 
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.spread_rules import RemoteHost
+from outlast.hosts.agent.per_host_firewall import RemoteHost
 from outlast.hosts.base import Lab
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 5.0
 ACCEPT_BRIDGED: Final = "FORWARD -i br-+ -o br-+ -m physdev --physdev-is-bridged -j ACCEPT"

@@ -15,7 +15,7 @@ from outlast.hosts.agent.request_client import ask as ask_agent
 from outlast.hosts.disks import LoopDisk
 from outlast.hosts.docker import container
 from outlast.hosts.docker.container import ContainerPlan
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 
 class ContainerDisk(LoopDisk):

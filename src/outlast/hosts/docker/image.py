@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from outlast.errors import UnavailableError
 from outlast.hosts.docker.daemon import MissingError, ask, ask_now, refusal
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 REPOSITORY: Final = "outlast"
 LABEL: Final = "org.outlast.image"

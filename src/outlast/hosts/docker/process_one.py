@@ -2,7 +2,7 @@
 
     python -m outlast.hosts.docker.process_one FOLDER ADDRESS [lab]
 
-In a host's container, this is an agent that also manages the container's network (see agent/own_net.py). In
+In a host's container, this is an agent that also manages the container's network (see agent/host_network.py). In
 the lab's own container, it is an agent that starts the gate and the wires process.
 
 Lifetimes are linked by "lines": a container exits when the line, an open connection to its agent, is closed.
@@ -21,11 +21,11 @@ from typing import Final
 
 from outlast.hosts import accounts
 from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.gate import Gate
+from outlast.hosts.agent.host_network import OwnNet
 from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.own_net import OwnNet
+from outlast.hosts.agent.per_host_firewall import SpreadRules
+from outlast.hosts.agent.port_forwarder import Gate
 from outlast.hosts.agent.serve import HostAgent
-from outlast.hosts.agent.spread_rules import SpreadRules
 from outlast.hosts.docker import interpreter
 
 LAB: Final = "lab"

@@ -26,7 +26,7 @@ from outlast.hosts.code_folders import code_folders
 from outlast.hosts.netns.host import NetnsHost
 from outlast.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
 from outlast.hosts.state import cache_folder, runs_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 LAUNCH_TIMEOUT_S: Final = 20.0
 END_TIMEOUT_S: Final = 20.0

@@ -18,10 +18,10 @@ from typing import Final, NoReturn
 from outlast.files import write_atomic
 from outlast.hosts import accounts
 from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.gate import Gate
+from outlast.hosts.agent.port_forwarder import Gate
 from outlast.hosts.netns.init import HOST_NAMESPACES, Init
 from outlast.hosts.netns.lab_files import PID_NAME, LaunchPlan, process_start_ticks
-from outlast.hosts.netns.wires import Wires
+from outlast.hosts.netns.network_manager import Wires
 
 _LOOK_AGAIN_S: Final = 0.1
 

@@ -35,7 +35,7 @@ from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
 from outlast.plugins.postgres.servers.inspection import survey
 from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.process_watch import waits
-from outlast.plugins.postgres.servers.sighting import ServerSighting, one_line
+from outlast.plugins.postgres.servers.remote_probe import ServerSighting, one_line
 from outlast.run.node_logs import end_of
 from outlast.sdk import (
     JSON,

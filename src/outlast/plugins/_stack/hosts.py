@@ -13,7 +13,7 @@ from outlast.hosts.agent import clocks
 from outlast.hosts.base import Completed
 from outlast.hosts.certificates import Authority
 from outlast.hosts.netns.lab_files import init_pid
-from outlast.hosts.netns.wires import BRIDGE
+from outlast.hosts.netns.network_manager import BRIDGE
 from outlast.plugins._stack import programs, roots
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.facts import host_facts, statements

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 OUTPUT_BYTES_MAX: Final = 64 << 20
 

@@ -15,13 +15,13 @@ import psycopg
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
-from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.remote_probe import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.base import ClusterView
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 REPLAY_S: Final = 5.0
 HINT: Final = "check outlast status; repair replication or the manager, or attach the missing standbys"

@@ -27,7 +27,7 @@ from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.managers import HasOutageBound
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_leftovers, remove_schema, reserved
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec, validated
-from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
+from outlast.plugins.postgres.servers.remote_probe import ServerSighting, servers_of
 
 LOG: Final = logging.getLogger(__name__)
 

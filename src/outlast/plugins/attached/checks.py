@@ -12,7 +12,7 @@ from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
 from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading
 from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
-from outlast.plugins.postgres.servers.refused import PAUSED, RECEIVER, REPLICATION
+from outlast.plugins.postgres.servers.restricted_functions import PAUSED, RECEIVER, REPLICATION
 from outlast.systems.base import HasLeaderRecord, NodeView, Role
 
 MAY_LOOK: Final = "GRANT pg_monitor TO the user"

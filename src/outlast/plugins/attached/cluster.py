@@ -18,7 +18,6 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
-from outlast.pace import scaled
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading, read_sync
@@ -27,10 +26,11 @@ from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
 from outlast.plugins.postgres.servers.probed import ProbedServers
-from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S, ServerSighting, ask
+from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ServerSighting, ask
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.base import ClusterView, OutageModel, Role, RouteView
 from outlast.systems.credentials import Credentials
+from outlast.timeout_scaling import scaled
 
 if TYPE_CHECKING:
     from outlast.faults.base import Fault

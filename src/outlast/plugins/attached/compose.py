@@ -22,11 +22,11 @@ from psycopg.conninfo import make_conninfo
 from outlast.errors import ClusterError
 from outlast.hosts.docker.compose import ProjectContainer, containers
 from outlast.hosts.docker.health import QUESTION
-from outlast.pace import scaled
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER
 from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.timeout_scaling import scaled
 
 SUPERUSERS: Final = {
     "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",  # Spilo

@@ -21,13 +21,13 @@ from outlast.clusters.removal import take_down
 from outlast.errors import ClusterError, ConfigError
 from outlast.hosts.attached.lab import AttachedLab
 from outlast.hosts.docker import compose
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.attached.attachment import attach
 from outlast.plugins.attached.compose import discover_project, passwords
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec, as_name
 from outlast.systems.base import Progress
 from outlast.systems.credentials import PASSFILE
+from outlast.timeout_scaling import scaled_deadline_ns
 
 WHOLE_TIMEOUT_S: Final = 120.0
 SETTLED_S: Final = 5.0

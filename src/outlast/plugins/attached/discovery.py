@@ -35,7 +35,7 @@ from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast.plugins.attached.sync_mode import reading_of
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
-from outlast.plugins.postgres.servers.sighting import (
+from outlast.plugins.postgres.servers.remote_probe import (
     CONNECT_TIMEOUT_S,
     defaults,
     is_local,

@@ -18,10 +18,10 @@ from typing import Any, Final, Protocol
 import psycopg
 
 from outlast.errors import UnavailableError
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
+from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
 from outlast.plugins.postgres.servers.views import IS_STANDBY, SLOT_NAMES, SYSTEM_ID, Connection, fetch_within
+from outlast.timeout_scaling import scaled
 
 _SAME_START_S: Final = 0.002
 """The tolerance for comparing start times, which some programs report only to the millisecond."""

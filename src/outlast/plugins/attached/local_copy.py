@@ -18,7 +18,6 @@ from outlast.config.importers.importer import Importer
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ClusterError
 from outlast.hosts.docker import compose
-from outlast.pace import scaled
 from outlast.plugins.attached.attachment import unrecorded
 from outlast.plugins.attached.compose import passwords
 from outlast.plugins.attached.guarded import AttachedCluster
@@ -33,8 +32,9 @@ from outlast.plugins.postgres.importers.options import setting_option
 from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
 from outlast.plugins.postgres.importers.synchronous import take_standby_names, take_sync
 from outlast.plugins.postgres.servers.inspection import Survey
-from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.remote_probe import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.timeout_scaling import scaled
 
 PARAMETERS: Final = (
     *("fsync", "full_page_writes", "wal_level", "wal_log_hints", "wal_writer_delay", "commit_delay"),

@@ -15,17 +15,17 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.errors import HostError
-from outlast.hosts.attached import carried
+from outlast.hosts.attached import remote_agent
 from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, CarriedAgent, MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel
-from outlast.pace import scaled
 from outlast.plugins.attached.identity import ServerIdentity
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
+from outlast.plugins.postgres.servers.remote_probe import is_local, one_line
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.plugins.postgres.servers.sighting import is_local, one_line
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import HasServers
+from outlast.timeout_scaling import scaled
 
 HERE: Final = "this machine"
 """The machine on which hooks run. It has an agent too, so that hooks are undone if Outlast is killed."""
@@ -40,7 +40,7 @@ class MachineFacts:
     """Facts about a node's machine.
 
     ``address`` and ``port`` are where the node's peers reach its server. The fields after them come from
-    ``carried.capabilities``.
+    ``remote_agent.capabilities``.
     """
 
     data_directory: str
@@ -180,7 +180,10 @@ class Machines:
                 return f"Outlast has no access to the machine of {node.name}; set `via` for the node, or add a hook"
         if self.problems or not filters:
             return next(iter(self.problems.values()), None)
-        networks = [carried.capabilities()["network"], *(facts.network for facts in self._facts.values())]
+        networks = [
+            remote_agent.capabilities()["network"],
+            *(facts.network for facts in self._facts.values()),
+        ]
         for name, facts in self._facts.items():
             if not facts.net_admin:
                 return f"{name}: dropping packets requires CAP_NET_ADMIN; log in as root, or set `sudo: true`"

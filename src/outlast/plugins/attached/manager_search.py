@@ -13,7 +13,7 @@ import psycopg
 from outlast.errors import ClusterError
 from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
 from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
+from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import NodeView
 

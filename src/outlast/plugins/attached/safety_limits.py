@@ -18,7 +18,6 @@ from outlast.errors import AbortedError, UnavailableError
 from outlast.history._connections import ConnectionWatch
 from outlast.history._server_names import note_servers
 from outlast.history.reading import live_counts
-from outlast.pace import scaled
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
@@ -31,6 +30,7 @@ from outlast.run.permanent_faults import needs_restrictions
 from outlast.systems import http
 from outlast.systems.base import Cluster
 from outlast.systems.remote import require_sound_route
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS
 from outlast.workloads._programs import RunsProgram
 from outlast.workloads.base import OwnProgram

@@ -20,17 +20,17 @@ from outlast.config import WorkloadSpec
 from outlast.config.serialise import to_document
 from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableError
 from outlast.files import exclusive_lock, write_atomic
-from outlast.pace import scaled
 from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
 from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, AttachedSpec, attached
 from outlast.plugins.attached.sync_mode import UNKNOWN
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
-from outlast.plugins.postgres.servers.refused import find_refused, missing_figures
-from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.remote_probe import one_line
+from outlast.plugins.postgres.servers.restricted_functions import find_refused, missing_figures
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, standby_views, within
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 LOG: Final = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from typing import Final, Literal, Protocol, runtime_checkable
 from outlast.config.cluster import Sync
 from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.plugins.postgres.servers.failover_cost import WAITING
-from outlast.plugins.postgres.servers.sighting import ServerSighting
+from outlast.plugins.postgres.servers.remote_probe import ServerSighting
 
 UNKNOWN: Final = "unknown"
 

@@ -23,7 +23,6 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Lab, Program
-from outlast.pace import scaled
 from outlast.plugins.etcd.section import (
     ELECTION,
     ETCD,
@@ -37,6 +36,7 @@ from outlast.systems import programs
 from outlast.systems._configuration import spawn_recorded
 from outlast.systems.builds import own_program, version_at
 from outlast.systems.http import Answer, Secured, request
+from outlast.timeout_scaling import scaled
 
 CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380

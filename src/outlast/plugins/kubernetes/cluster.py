@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from outlast.faults.base import Fault
     from outlast.plugins.attached.managers import PrimaryManager
     from outlast.plugins.kubernetes.relay_manifest import RelayPlan
-    from outlast.plugins.postgres.servers.sighting import ServerSighting
+    from outlast.plugins.postgres.servers.remote_probe import ServerSighting
     from outlast.systems.base import ClusterView
     from outlast.workloads.config import WorkerConfig
 

@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.kubernetes import keeper
 from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.policy_probe import PolicyState
+from outlast.timeout_scaling import scaled_deadline_ns
 
 if TYPE_CHECKING:
     from outlast.plugins.attached.faults.steps import MachineAction

@@ -14,12 +14,12 @@ from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.history.history import JSON, Ending
 from outlast.hosts.attached.transport import SILENCE_S, CarriedAgent
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.attached.faults.steps import MachineAction, actions_of, in_words
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
 from outlast.plugins.kubernetes.ephemeral import POLL_S, USES, ContainerUse, HeldFault
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled_deadline_ns
 
 STATUS_LAG_S: Final = 4.0
 """How long the kubelet may take to report that a container has ended."""

@@ -27,7 +27,7 @@ from typing import Any, Final
 
 from outlast.errors import HostError
 from outlast.hosts.state import state_folder
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 LOG_NAME: Final = "janitor.log"
 """The file in the state directory where janitors log what they undid and what they failed to undo."""

@@ -14,7 +14,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from outlast.errors import UnavailableError
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 15.0
 MESSAGE_CHARS_MAX: Final = 400

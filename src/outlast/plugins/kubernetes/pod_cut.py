@@ -14,7 +14,6 @@ from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import Packets
 from outlast.net.netlink import encode_batch
 from outlast.net.ruleset import cut_table
-from outlast.pace import scaled
 from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
 from outlast.plugins.attached.faults.steps import MachineAction
 from outlast.plugins.kubernetes.cut_peers import API_SERVER, DCS, PodLink, PodPeers, api_endpoints, is_ipv4
@@ -22,6 +21,7 @@ from outlast.plugins.kubernetes.ephemeral import POLL_S, HeldFault
 from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 _API_SERVICE: Final = (
     "import os;print(os.environ['KUBERNETES_SERVICE_HOST'],os.environ['KUBERNETES_SERVICE_PORT'])"
@@ -164,7 +164,7 @@ class PodCut(EphemeralFault):
 
 
 def _probes(links: Sequence[PodLink]) -> dict[str, Any]:
-    """Return the arguments of ``carried.knock`` by peer.
+    """Return the arguments of ``remote_agent.knock`` by peer.
 
     If the rules drop only data, PostgreSQL peers are preferred, because only they reply to a request for data.
     """

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import HostError, UnavailableError
-from outlast.pace import scaled
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
+from outlast.timeout_scaling import scaled
 
 if TYPE_CHECKING:
     from outlast.plugins.kubernetes.cluster import KubernetesCluster

@@ -14,7 +14,6 @@ from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, Fault, Injection
 from outlast.history.history import JSON
 from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.attached.faults.network import KNOCK_S, answering
 from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
@@ -33,6 +32,7 @@ from outlast.plugins.kubernetes.policy_probe import (
 )
 from outlast.plugins.kubernetes.relay_manifest import relay_manifest
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 _NO_ACCESS: Final = (KubectlFailure.UNREACHABLE, KubectlFailure.UNAUTHORIZED)
 

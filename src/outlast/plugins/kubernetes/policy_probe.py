@@ -15,10 +15,10 @@ from typing import Any, Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached.transport import CarriedAgent
-from outlast.pace import scaled
 from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
 from outlast.plugins.kubernetes.pod import Pod
+from outlast.timeout_scaling import scaled
 
 PROBE_LABEL: Final = "outlast/policy-probe"
 """The label of the probe's pods. Every policy that Outlast creates blocks pods with this label."""

@@ -13,7 +13,6 @@ from typing import Final
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel, _NoRelayError
-from outlast.pace import scaled
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_watch import PodWatch
@@ -24,6 +23,7 @@ from outlast.plugins.kubernetes.relay_manifest import (
     RelayPlan,
     relay_manifest,
 )
+from outlast.timeout_scaling import scaled
 
 LOG: Final = logging.getLogger(__name__)
 

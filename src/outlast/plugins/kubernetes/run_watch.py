@@ -17,7 +17,6 @@ from outlast.clock import now_ns
 from outlast.errors import OutlastError
 from outlast.files import write_atomic
 from outlast.hosts.base import Lab
-from outlast.pace import scaled
 from outlast.plugins.kubernetes.events import events_since
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.log_file import PodLogFile
@@ -26,6 +25,7 @@ from outlast.plugins.kubernetes.pod_logs import PodLogs
 from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.remote import CollectedLogs
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 EVERY_S: Final = 0.2

@@ -13,11 +13,11 @@ from typing import Final
 
 from outlast.clusters import lookup
 from outlast.errors import OutlastError
-from outlast.pace import scaled
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
 from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.kubernetes import janitor
+from outlast.timeout_scaling import scaled
 
 PRIMARY_WAIT_S: Final = 60.0
 """How long one attempt waits for a primary. The janitor retries for as long as a failover may take."""

@@ -14,7 +14,6 @@ from outlast.errors import ClusterError, HostError, UnavailableError
 from outlast.files import last_lines
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Host, Program
-from outlast.pace import scaled
 from outlast.plugins.monitoring import prometheus
 from outlast.plugins.monitoring.grafana import program as grafana
 from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, json_path
@@ -26,6 +25,7 @@ from outlast.systems.base import Cluster
 from outlast.systems.programs import missing
 from outlast.systems.service import SERVICES
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 START_TIMEOUT_S: Final = 90.0
 """On its first start, Grafana runs several hundred database migrations."""

@@ -13,7 +13,6 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.pace import scaled
 from outlast.plugins.attached._candidates import Eligibility
 from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
@@ -36,6 +35,7 @@ from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems import http
+from outlast.timeout_scaling import scaled
 
 SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0

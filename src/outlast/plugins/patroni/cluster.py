@@ -21,7 +21,6 @@ from typing import Final
 from outlast.config.cluster import NodeSpec, without_node
 from outlast.errors import ClusterError, StalledError
 from outlast.hosts.base import Host
-from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.rest import MoveRefusedError, raise_if_unfinished
@@ -31,6 +30,7 @@ from outlast.plugins.patroni.sites import Site, site_of, sites
 from outlast.plugins.postgres.servers.views import slot_names
 from outlast.systems.base import Role
 from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast.timeout_scaling import scaled
 
 MOVE_TIMEOUT_S: Final = 90.0
 SYNC_TIMEOUT_S: Final = 10.0

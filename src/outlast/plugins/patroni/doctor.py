@@ -13,10 +13,10 @@ from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.config import load_cluster
 from outlast.errors import OutlastError
 from outlast.extras import pip_install_command
-from outlast.pace import scaled
 from outlast.plugins.etcd.doctor import check_etcd
 from outlast.plugins.postgres.doctor import check_postgres
 from outlast.systems.base import HasServers
+from outlast.timeout_scaling import scaled
 
 CLUSTER_CHECK: Final = "trial cluster"
 _TIMEOUT_S: Final = 30.0

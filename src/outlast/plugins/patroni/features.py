@@ -17,11 +17,11 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
-from outlast.pace import scaled
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.settings import member_tags
 from outlast.systems.builds import own_program
 from outlast.systems.programs import ANSWER_TIMEOUT_S, self_description
+from outlast.timeout_scaling import scaled
 
 
 @dataclass(frozen=True, slots=True)

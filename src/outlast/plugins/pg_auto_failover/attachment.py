@@ -16,7 +16,6 @@ import psycopg
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.pace import scaled
 from outlast.plugins.attached._candidates import Eligibility
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
@@ -37,8 +36,9 @@ from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.pg_auto_failover.settings import REPLICATOR, outage_model
 from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.sighting import one_line, servers_of
+from outlast.plugins.postgres.servers.remote_probe import one_line, servers_of
 from outlast.plugins.postgres.servers.views import Connection
+from outlast.timeout_scaling import scaled
 
 _SLOT: Final = "pgautofailover_standby_"
 """The prefix of a replication slot's name. The node's id follows it, and is unique on its monitor."""

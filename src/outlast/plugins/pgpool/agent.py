@@ -1,7 +1,7 @@
 """The agent on each database node, which carries out the requests of Pgpool-II's commands.
 
 Pgpool-II has no such program: the examples in its manual use SSH. This agent accepts requests such as
-``state``, ``fence``, ``promote`` and ``follow`` (see ``orders.py``). On its own, it only stops a primary
+``state``, ``fence``, ``promote`` and ``follow`` (see ``agent_protocol.py``). On its own, it only stops a primary
 whose lease expires, and restarts it if the lease is renewed (see ``lease.py``).
 """
 
@@ -18,7 +18,7 @@ from typing import Any, Final
 from outlast.clock import timestamp
 from outlast.errors import ClusterError
 from outlast.hosts.runtimes import host_here
-from outlast.plugins.pgpool import lease, orders
+from outlast.plugins.pgpool import agent_protocol, lease
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers import standby_server
 from outlast.plugins.postgres.servers.server import PostgresServer
@@ -48,8 +48,8 @@ class Agent:
 
     async def serve(self) -> None:
         """Serve requests forever, and maintain the primary's lease if the cluster uses one."""
-        work = [orders.serve(self._folder, self._obey)]
-        if lease_s := orders.read_config(self._folder)["lease_s"]:
+        work = [agent_protocol.serve(self._folder, self._obey)]
+        if lease_s := agent_protocol.read_config(self._folder)["lease_s"]:
             work.append(lease.keep(lease_s, self._needs_lease, self._renew, self._lose_lease))
         await asyncio.gather(*work)
 

@@ -16,7 +16,7 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.files import last_lines
 from outlast.hosts.base import Host, Program
-from outlast.plugins.pgpool import orders, settings
+from outlast.plugins.pgpool import agent_protocol, settings
 from outlast.plugins.pgpool.command import STATUS
 from outlast.plugins.pgpool.pcp import Pcp, PcpError
 from outlast.plugins.postgres.servers import server
@@ -111,7 +111,7 @@ class BalancerProcess:
 
     def has_peers(self) -> bool:
         """Return whether its cluster has other balancers."""
-        return bool(orders.read_config(self._host.folder)["peers"])
+        return bool(agent_protocol.read_config(self._host.folder)["peers"])
 
     async def rotate_log(self) -> str:
         """Rotate the log without losing a line, and return the path to which the old log was renamed.

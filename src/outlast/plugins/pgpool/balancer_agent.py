@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.plugins.pgpool import lease, orders, virtual_address
+from outlast.plugins.pgpool import agent_protocol, lease, virtual_address
 from outlast.plugins.streaming.leadership import Leadership, Record
 
 ANSWER_TIMEOUT_S: Final = 2.0
@@ -29,7 +29,7 @@ def exchange(folder: Path, peers: Sequence[str]) -> list[str]:
     """
     leadership = Leadership(folder)
     order = {"do": "record", "record": asdict(leadership.read())}
-    answers = orders.tell_all(folder, peers, order, ANSWER_TIMEOUT_S)
+    answers = agent_protocol.tell_all(folder, peers, order, ANSWER_TIMEOUT_S)
     for answer in answers.values():
         leadership.adopt(Record.of(answer))
     return list(answers)
@@ -57,13 +57,13 @@ async def obey(folder: Path, order: Mapping[str, Any]) -> Mapping[str, object]:
 
 async def _catch_up(folder: Path) -> None:
     """Exchange records with the peers periodically, to learn of failovers that this balancer missed."""
-    while peers := orders.read_config(folder)["peers"]:
+    while peers := agent_protocol.read_config(folder)["peers"]:
         await asyncio.to_thread(exchange, folder, peers)
         await asyncio.sleep(CATCH_UP_S)
 
 
 async def _serve(folder: Path) -> None:
-    await asyncio.gather(orders.serve(folder, partial(obey, folder)), _catch_up(folder))
+    await asyncio.gather(agent_protocol.serve(folder, partial(obey, folder)), _catch_up(folder))
 
 
 def main() -> int:

@@ -30,9 +30,9 @@ from pathlib import Path
 from typing import Any, Final, Literal
 
 from outlast.errors import ClusterError
-from outlast.plugins.pgpool import lease, orders, virtual_address
+from outlast.plugins.pgpool import agent_protocol, lease, virtual_address
+from outlast.plugins.pgpool.agent_protocol import CommandError
 from outlast.plugins.pgpool.balancer_agent import exchange
-from outlast.plugins.pgpool.orders import CommandError
 from outlast.plugins.streaming.leadership import Leadership, Record
 from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
 from outlast.systems import operator_log
@@ -76,7 +76,7 @@ class Commands:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._leadership = Leadership(folder)
-        config = orders.read_config(folder)
+        config = agent_protocol.read_config(folder)
         self._address = config["address"]
         self._peers = config["peers"]
         self._balancers = len(self._peers) + 1
@@ -170,7 +170,7 @@ class Commands:
         """Wait until an unreachable primary's lease has expired. Raises CommandError unless a majority withholds it."""
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
-        agreed = 1 + len(orders.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
+        agreed = 1 + len(agent_protocol.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
         if 2 * agreed <= self._balancers:
             raise CommandError(
                 f"failover aborted: only {agreed} of {self._balancers} Pgpool-II instances stopped renewing the "
@@ -245,12 +245,12 @@ class Commands:
 
     def recover(self, address: str, primary: str) -> None:
         """Reseed the node at ``address`` from the primary, and wait until it streams. Raises CommandError."""
-        orders.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
+        agent_protocol.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
         say(f"{address} was reseeded from {primary} and is streaming")
 
     def move_address(self, what: str, address: str) -> None:
         """Ask this balancer's agent to add, remove or announce the virtual IP. Raises CommandError on failure."""
-        orders.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
+        agent_protocol.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
 
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
         """Add a standby that is following again to the synchronous standbys, if it is eligible."""
@@ -297,7 +297,7 @@ class Commands:
 
     def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
         """Send a request to a node's agent and return the response. Raises CommandError or OSError."""
-        return orders.tell(self._folder, node.address, order, timeout_s)
+        return agent_protocol.tell(self._folder, node.address, order, timeout_s)
 
     @contextlib.contextmanager
     def _record(self) -> Iterator[Record]:

@@ -6,7 +6,7 @@ import re
 
 from outlast.plugins.attached.live_configuration import LiveConfiguration
 from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAccess, ManagerAttachment
-from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S
+from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 

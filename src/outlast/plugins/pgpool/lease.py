@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.files import write_atomic
-from outlast.plugins.pgpool import orders
+from outlast.plugins.pgpool import agent_protocol
 from outlast.plugins.streaming.leadership import Leadership
 
 RENEW_S: Final = 0.5
@@ -40,7 +40,7 @@ After that, the failover counts as abandoned, and the old primary's lease can be
 
 def withhold(folder: Path, term: int) -> None:
     """Stop this balancer from renewing the lease of ``term`` during a failover. The decision survives a restart."""
-    until = time.time() + orders.read_config(folder)["lease_s"] + WITHHELD_S
+    until = time.time() + agent_protocol.read_config(folder)["lease_s"] + WITHHELD_S
     write_atomic(folder / WITHHELD, json.dumps({"term": term, "until": until}), synced=True)
 
 
@@ -56,10 +56,12 @@ def grants(folder: Path, node: str) -> bool:
 
 async def is_renewed(folder: Path) -> bool:
     """Request a renewal from all balancers. Return whether a majority grants it within ``ANSWER_TIMEOUT_S``."""
-    config = orders.read_config(folder)
+    config = agent_protocol.read_config(folder)
     order = {"do": "renew", "node": folder.name}
     asked = [
-        asyncio.create_task(asyncio.to_thread(orders.tell_all, folder, [peer], order, ANSWER_TIMEOUT_S))
+        asyncio.create_task(
+            asyncio.to_thread(agent_protocol.tell_all, folder, [peer], order, ANSWER_TIMEOUT_S)
+        )
         for peer in config["peers"]
     ]
     done, _ = await asyncio.wait(asked, timeout=ANSWER_TIMEOUT_S)

@@ -13,7 +13,7 @@ from outlast.clock import timestamp
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab, Program
-from outlast.plugins.pgpool import agent, command, orders, settings
+from outlast.plugins.pgpool import agent, agent_protocol, command, settings
 from outlast.plugins.pgpool.attachment import attached_nodes
 from outlast.plugins.pgpool.balancer import PROCESS
 from outlast.plugins.pgpool.balancers import Balancers
@@ -21,8 +21,8 @@ from outlast.plugins.pgpool.pcp import NodeInfo
 from outlast.plugins.pgpool.rest import program as rest
 from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.postgres.servers import server
-from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.route_health import answers_query
 from outlast.plugins.postgres.servers.server_group import POSTGRES
 from outlast.plugins.streaming import settings as servers
 from outlast.plugins.streaming.replication import START_TIMEOUT_S, ReplicationCluster
@@ -278,7 +278,7 @@ class BalancedServers(ReplicationCluster):
             await rest.write_config(host, spec, self.credentials.password(rest.REST_USER))
         for host in (*self.balancers.hosts, *(self.lab.hosts[node.name] for node in spec.nodes)):
             await host.put(settings.COMMAND, settings.command_script(host.folder).encode())
-            await host.put(orders.CONFIG, json.dumps(self._orders(host)).encode())
+            await host.put(agent_protocol.CONFIG, json.dumps(self._orders(host)).encode())
             (host.folder / command.LOG).parent.mkdir(exist_ok=True)
 
     def _orders(self, host: Host) -> dict[str, object]:

@@ -11,7 +11,6 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Host, Lab
-from outlast.pace import scaled
 from outlast.plugins.pgpool import lease, recovery, settings
 from outlast.plugins.pgpool.balancers import entrance
 from outlast.plugins.pgpool.cluster import PgpoolCluster
@@ -35,6 +34,7 @@ from outlast.systems.programs import missing
 from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for_with_logs, wait_until_ready
+from outlast.timeout_scaling import scaled
 
 WHOLE_TIMEOUT_S: Final = 90.0
 REST_TIMEOUT_S: Final = 30.0

@@ -27,7 +27,7 @@ PLUGIN = Plugin(
         "major_upgrade": ".faults.upgrade:FAULTS",
         "memory_limit": ".faults.memory_limit:FAULTS",
         "minor_upgrade": ".faults.upgrade:FAULTS",
-        "mistake": ".faults.mistake:FAULTS",
+        "mistake": ".faults.accidental_delete:FAULTS",
         "oom_kill": ".faults.oom_kill:FAULTS",
         "postmaster_oom_kill": ".faults.oom_kill:FAULTS",
         "promote_behind_manager": ".faults.promote_behind_manager:FAULTS",

@@ -8,14 +8,14 @@ from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitK
 
 if TYPE_CHECKING:
     from outlast.checkers.transactions import bank
-    from outlast.plugins.postgres.soak import rows_as_acked
+    from outlast.plugins.postgres.soak import row_checker
     from outlast.plugins.postgres.workloads import bank as accounts
     from outlast.plugins.postgres.workloads.cdc import checker as change_stream
     from outlast.plugins.postgres.workloads.drivers import checker as drivers
     from outlast.plugins.postgres.workloads.drivers import settings as kit
 else:
-    change_stream, drivers, rows_as_acked = OnDemand.each(
-        __package__, "workloads.cdc.checker workloads.drivers.checker soak.rows_as_acked"
+    change_stream, drivers, row_checker = OnDemand.each(
+        __package__, "workloads.cdc.checker workloads.drivers.checker soak.row_checker"
     )
     bank = OnDemand("outlast.checkers.transactions.bank")
     accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.settings")
@@ -46,7 +46,7 @@ CHECKS: Final = (
     ),
     CheckDefinition(
         "rows_as_acked",
-        lambda terms: rows_as_acked.RowsAsAcked(terms.workload, terms.count("altered_rows")),
+        lambda terms: row_checker.RowsAsAcked(terms.workload, terms.count("altered_rows")),
         limit=LimitDefinition(
             "altered_rows",
             LimitKind.COUNT,

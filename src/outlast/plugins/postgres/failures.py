@@ -13,7 +13,7 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.clusters.unstarted import unstarted
+from outlast.clusters.capability_stub import unstarted
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.config.loader import stored_drill
 from outlast.history.assessment import UntestedItem

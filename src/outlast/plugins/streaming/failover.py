@@ -22,7 +22,6 @@ from typing import Final
 import psycopg
 
 from outlast.errors import ClusterError, HostError
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers import standby_server
 from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import HELD_LSN
@@ -31,6 +30,7 @@ from outlast.plugins.streaming.leadership import Record
 from outlast.plugins.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.systems.wait import accepted, wait_for
+from outlast.timeout_scaling import scaled
 from outlast.units import parse_lsn
 
 FENCE_TIMEOUT_S: Final = 5.0

@@ -18,12 +18,12 @@ from outlast.faults.network.net_partition import Hosts, partition
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import CUT, Packets, Rule
 from outlast.net.ruleset import cut_table, pairs
-from outlast.pace import scaled
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 KNOCK_S: Final = 0.5
 _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
@@ -132,7 +132,7 @@ async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float
     """Return the peers that respond to an agent.
 
     Args:
-        peers: The arguments of ``carried.knock`` for each peer, by name.
+        peers: The arguments of ``remote_agent.knock`` for each peer, by name.
     """
     results = await asyncio.gather(
         *(agent.ask("knock", timeout_s=timeout_s, **way) for way in peers.values())

@@ -17,7 +17,7 @@ from typing import Any, cast
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Injection
 from outlast.history.history import JSON
-from outlast.hosts.attached.carried import Step
+from outlast.hosts.attached.remote_agent import Step
 from outlast.net.netlink import NetlinkMessage, encode_batch
 from outlast.net.ruleset import remove_table
 from outlast.plugins.attached.cluster import AttachedServers

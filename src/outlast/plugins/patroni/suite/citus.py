@@ -19,13 +19,13 @@ import psycopg
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError
 from outlast.experiments.suites import toolkit
-from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni.features import CITUS_SECONDARIES
 from outlast.plugins.patroni.settings import timing
 from outlast.plugins.patroni.suite.script import TABLE, A, B, C, PatroniScript, check
 from outlast.plugins.postgres.servers.settings import hba_lines
 from outlast.plugins.postgres.servers.views import Connection
+from outlast.timeout_scaling import scaled
 
 D, E = "pg-node-4", "pg-node-5"
 GROUP: Final = {A: 0, B: 0, C: 1, D: 1, E: 2}

@@ -9,7 +9,6 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from outlast.experiments.suites import toolkit
-from outlast.pace import scaled
 from outlast.plugins.patroni.features import PRIMARY_ROLE, UNIQUE_NAMES
 from outlast.plugins.patroni.suite.script import (
     NODES,
@@ -23,6 +22,7 @@ from outlast.plugins.patroni.suite.script import (
     tagged,
 )
 from outlast.plugins.postgres.servers.views import IS_STANDBY
+from outlast.timeout_scaling import scaled
 
 TIMELINE: Final = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 

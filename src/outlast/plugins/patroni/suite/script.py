@@ -14,7 +14,6 @@ from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.plugins.patroni.features import PatroniFeature, require
 from outlast.plugins.patroni.servers import MEMBER_FILE
@@ -22,6 +21,7 @@ from outlast.plugins.patroni.settings import merge, timing
 from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.plugins.postgres.suites import queries
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled_deadline_ns
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
 """The node names. A is the initial primary."""

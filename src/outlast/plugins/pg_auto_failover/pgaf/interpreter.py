@@ -15,12 +15,12 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from outlast.errors import ClusterError
-from outlast.pace import scaled
 from outlast.plugins.pg_auto_failover.pgaf.language import MONITOR, Commands, StateGoal
 from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
 from outlast.plugins.postgres.servers.bootstrap import literal
 from outlast.plugins.postgres.servers.views import LSN
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 90.0
 HEALTH_INTERVAL_S: Final = 2.0

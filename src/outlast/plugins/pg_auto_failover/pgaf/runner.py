@@ -15,7 +15,7 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.too_busy import too_busy
+from outlast.checkers.overload import too_busy
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.lifecycle import empty_lab
 from outlast.config import ClusterSpec, load_cluster
@@ -27,10 +27,10 @@ from outlast.plugins.pg_auto_failover.pgaf.interpreter import Interpreter
 from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
 from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
 from outlast.report.suite_report import CodeCheckReport
+from outlast.run.aborted_runs import Unjudged, code_report, error_finding
 from outlast.run.node_logs import FOLDER, end_of
-from outlast.run.own_watch import OwnWatch
+from outlast.run.overload_monitor import OwnWatch
 from outlast.run.request import RunRequest
-from outlast.run.unjudged import Unjudged, code_report, error_finding
 from outlast.systems.builds import build_folders
 
 

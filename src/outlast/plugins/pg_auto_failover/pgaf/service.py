@@ -13,7 +13,6 @@ from typing import Final
 
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Completed, Host, Process, Program
-from outlast.pace import scaled
 from outlast.plugins.pg_auto_failover.keeper import LOG, PROCESS
 from outlast.plugins.pg_auto_failover.pgaf import autoctl
 from outlast.plugins.pg_auto_failover.pgaf.autoctl import HOME, NODE_INI
@@ -21,6 +20,7 @@ from outlast.plugins.pg_auto_failover.pgaf.image import PROGRAM, RELEASES, PgafI
 from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
 from outlast.plugins.pg_auto_failover.pgaf.mounts import FILES, ROOT
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.timeout_scaling import scaled
 
 COMMAND_TIMEOUT_S: Final = 300.0
 STOP_GRACE_S: Final = 60.0

@@ -15,8 +15,8 @@ from typing import Final, Protocol, TypeVar
 
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError, HostError
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.pgpool.pcp import NodeInfo, WatchdogInfo
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 MOVE_TIMEOUT_S: Final = 60.0
 ATTACH_TIMEOUT_S: Final = 30.0

@@ -21,7 +21,7 @@ from outlast.errors import OutlastError
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program
 from outlast.hosts.runtimes import host_here
-from outlast.plugins.pgpool import orders, settings
+from outlast.plugins.pgpool import agent_protocol, settings
 from outlast.plugins.pgpool.balancer import BalancerProcess
 from outlast.plugins.pgpool.pcp import Pcp
 from outlast.plugins.pgpool.rest.balancer import ServerState
@@ -72,15 +72,16 @@ class AgentServers:
     def names(self) -> Mapping[int, str]:
         """Return the name of each backend, by number."""
         return {
-            int(number): node["name"] for number, node in orders.read_config(self._folder)["nodes"].items()
+            int(number): node["name"]
+            for number, node in agent_protocol.read_config(self._folder)["nodes"].items()
         }
 
     async def states(self) -> Mapping[int, ServerState]:
         """Return the state of each running server, by backend number. The servers are queried concurrently."""
-        nodes = orders.read_config(self._folder)["nodes"]
+        nodes = agent_protocol.read_config(self._folder)["nodes"]
         numbers = {node["address"]: int(number) for number, node in nodes.items()}
         answers = await asyncio.to_thread(
-            orders.tell_all, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
+            agent_protocol.tell_all, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
         )
         return {
             numbers[address]: ServerState(True, not said["in_recovery"], said["timeline"], said["lsn"])

@@ -17,7 +17,6 @@ from typing import Final, NamedTuple
 import psycopg
 
 from outlast.clock import now_ns
-from outlast.pace import scaled
 from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
 from outlast.plugins.postgres.servers.views import (
     COMMIT_SETTING,
@@ -27,6 +26,7 @@ from outlast.plugins.postgres.servers.views import (
     within,
 )
 from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 INTERVAL_S: Final = 0.2

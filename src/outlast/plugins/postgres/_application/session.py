@@ -18,14 +18,13 @@ import numpy as np
 
 from outlast._secrets import redacted_log
 from outlast.clock import now_ns
-from outlast.clusters.wholeness import wait_until_whole
+from outlast.clusters.health import wait_until_whole
 from outlast.history._programs import OUTPUT_FILE, ProgramRecord
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.wording import joined
 from outlast.hosts.base import Program
-from outlast.pace import scaled
 from outlast.plugins.postgres._application import environment, sql_checks, worker
 from outlast.plugins.postgres._application.recorded import attempts, with_commits
 from outlast.plugins.postgres._application.settings import ProgramSettings
@@ -37,6 +36,7 @@ from outlast.plugins.postgres.clients.own_program import ENDED
 from outlast.run._stored_configuration import known_secrets
 from outlast.run.node_logs import end_of
 from outlast.systems.safety import ConfinesLoad
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 from outlast.workloads._programs import ProgramNotStartedError
 from outlast.workloads.base import LoadContext

@@ -12,11 +12,11 @@ import psycopg
 from outlast.errors import ConfigError
 from outlast.history._programs import IdComparison, Invariant
 from outlast.history.wording import plural
-from outlast.pace import scaled
 from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.remote_probe import one_line
 from outlast.plugins.postgres.servers.views import within
 from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
 
 _TIMEOUT_S: Final = 60.0
 _EXAMPLES_MAX: Final = 5

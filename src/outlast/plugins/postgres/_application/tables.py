@@ -7,10 +7,10 @@ from collections.abc import Collection
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from outlast.pace import scaled
 from outlast.plugins.postgres._application.wal import Relation
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import HasServers
+from outlast.timeout_scaling import scaled
 
 _TIMEOUT_S: Final = 5.0
 _DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"

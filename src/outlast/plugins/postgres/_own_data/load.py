@@ -17,9 +17,8 @@ from psycopg.pq import TransactionStatus
 
 from outlast._secrets import redacted_log
 from outlast.clock import now_ns, seconds_between
-from outlast.clusters.wholeness import wait_until_whole
+from outlast.clusters.health import wait_until_whole
 from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.pace import scaled
 from outlast.plugins.postgres._own_data.check import CONNECT, refuse_unsupported
 from outlast.plugins.postgres._own_data.fitting import LabFitting
 from outlast.plugins.postgres._own_data.script import SqlScript, SqlStatement
@@ -31,6 +30,7 @@ from outlast.plugins.postgres.servers.bootstrap import identifier, literal
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 CATCH_UP_TIMEOUT_S: Final = 120.0
 """The time that standbys get to catch up, in addition to twice the time that loading took."""

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ConfigError
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, installed
 from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
+from outlast.timeout_scaling import scaled
 
 FILE_TIMEOUT_S: Final = 3600.0
 _LIST_TIMEOUT_S: Final = 60.0

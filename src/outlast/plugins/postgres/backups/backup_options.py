@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
-from outlast.pace import scaled
 from outlast.plugins.postgres.backups.pgbackrest import PGBACKREST_SECTION, pgbackrest_options
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
 from outlast.systems.programs import missing, program
+from outlast.timeout_scaling import scaled
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _COMMANDS: Final = ("backup", "restore", "archive-push", "archive-get")

@@ -13,13 +13,13 @@ import psycopg
 from outlast.config import DrillSpec
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.history.history import JSON, FaultRecord, RestoredRead
-from outlast.pace import scaled
 from outlast.plugins.postgres.backups import backups
 from outlast.plugins.postgres.backups.backup import RecoveryTarget
 from outlast.plugins.postgres.clients.sql_final_read import READ_TIMEOUT_S, values_of
-from outlast.plugins.postgres.faults.mistake import NAME as MISTAKE
+from outlast.plugins.postgres.faults.accidental_delete import NAME as MISTAKE
 from outlast.plugins.postgres.workloads.sql import SendsSql
 from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
 from outlast.workloads import WORKLOADS
 
 CHECK = "restorable"

@@ -18,13 +18,13 @@ from typing import Final
 from outlast import extras
 from outlast.errors import ConfigError, UnavailableError
 from outlast.files import exclusive_lock
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import (
     FETCHED,
     PostgresInstall,
     fetched_folder,
     installed,
 )
+from outlast.timeout_scaling import scaled
 
 FETCH_TIMEOUT_S: Final = 900.0
 _OLDEST_FETCHED: Final = 12

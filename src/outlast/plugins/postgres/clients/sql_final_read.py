@@ -16,7 +16,6 @@ from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.history.wording import plural
-from outlast.pace import scaled, scaled_deadline_ns, unscaled
 from outlast.plugins.postgres.servers.probed import _FLUSH, _commits_async
 from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
@@ -25,6 +24,7 @@ from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled, scaled_deadline_ns, unscaled
 from outlast.workloads.traits import write_function
 
 READ_TIMEOUT_S: Final = 60.0

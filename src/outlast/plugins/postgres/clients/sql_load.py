@@ -13,7 +13,6 @@ from psycopg.conninfo import make_conninfo
 from outlast.clock import now_ns
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
 from outlast.errors import ClusterError, UnavailableError
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
@@ -24,6 +23,7 @@ from outlast.systems.base import Cluster, HasServers, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
 from outlast.systems.safety import ConfinesLoad, _NamesServers
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WorkerConfig
 

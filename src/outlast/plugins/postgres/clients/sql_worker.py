@@ -33,7 +33,7 @@ from outlast.plugins.postgres.clients._connection_probe import probing_connectio
 from outlast.plugins.postgres.clients.endpoints import endpoints
 from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
-from outlast.plugins.postgres.servers.refused import without
+from outlast.plugins.postgres.servers.restricted_functions import without
 from outlast.plugins.postgres.workloads.sql import Paced, SendsSql
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS

@@ -24,7 +24,7 @@ from outlast.history.op import NO_ROW, Outcome
 from outlast.plugins.postgres.clients.outcome import error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import ClientState, SqlClient
 from outlast.plugins.postgres.clients.sql_worker import SqlWorker
-from outlast.plugins.postgres.servers.refused import without
+from outlast.plugins.postgres.servers.restricted_functions import without
 from outlast.plugins.postgres.workloads.sql import TxnStep
 from outlast.units import parse_lsn
 from outlast.workloads.base import Invocation, Txn

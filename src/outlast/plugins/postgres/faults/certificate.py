@@ -22,12 +22,12 @@ from outlast.files import write_atomic
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Lab
 from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
-from outlast.pace import scaled
 from outlast.plugins.postgres.routes import pgbouncer
 from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
 from outlast.plugins.postgres.servers.server import postmaster_pids
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 HANDSHAKE_TIMEOUT_S: Final = 2.0
 

@@ -11,9 +11,9 @@ from outlast.errors import HostError
 from outlast.faults.base import Fault, Mechanism
 from outlast.faults.journal import TargetError
 from outlast.faults.scope import Scope
-from outlast.pace import scaled
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 5.0
 _DETACH: Final = """

@@ -16,10 +16,10 @@ from outlast.faults.disk.disk_full import free_bytes
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.history.wording import plural
-from outlast.pace import scaled
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 COUNT_MAX: Final = 64
 SEGMENT_BYTES: Final = 16 * 1024 * 1024

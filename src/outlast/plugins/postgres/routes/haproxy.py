@@ -21,11 +21,10 @@ from outlast.errors import ClusterError
 from outlast.files import last_lines
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program, PublishedPort
-from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
-from outlast.plugins.postgres.servers.answering import answers_query
+from outlast.plugins.postgres.servers.route_health import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.routes.base import services_of
@@ -36,6 +35,7 @@ from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program, self_description
 from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 WRITE_PORT: Final = 5000
 READ_PORT: Final = 5001

@@ -20,12 +20,11 @@ from outlast.errors import ClusterError
 from outlast.files import last_lines
 from outlast.hosts import certificates
 from outlast.hosts.base import Program, PublishedPort
-from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
 from outlast.plugins.postgres.section import PGBOUNCER_SECTION
-from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.bootstrap import identifier
+from outlast.plugins.postgres.servers.route_health import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import text
 from outlast.routes.base import services_of
@@ -34,6 +33,7 @@ from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program
 from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 CLIENT_PORT: Final = 6432
 READ_SUFFIX: Final = "_read"

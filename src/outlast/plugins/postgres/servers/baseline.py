@@ -14,14 +14,14 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.clusters.wholeness import wait_until_whole
+from outlast.clusters.health import wait_until_whole
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.pace import scaled
 from outlast.plugins.postgres._own_data.source import stamp
 from outlast.plugins.postgres.section import _DATA
 from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
 
 QUERY_TIMEOUT_S: Final = 5.0
 HEALTHY_TIMEOUT_S: Final = 30.0

@@ -15,9 +15,9 @@ from typing import Final
 from psycopg import sql
 
 from outlast.clock import now_ns
-from outlast.pace import scaled, scaled_deadline_ns
-from outlast.plugins.postgres.servers.refused import POSITIONS, allowed_rows, find_refused
+from outlast.plugins.postgres.servers.restricted_functions import POSITIONS, allowed_rows, find_refused
 from outlast.plugins.postgres.servers.views import Connection, server_view
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.units import parse_lsn
 
 Connect = Callable[[str, str], Awaitable[Connection]]

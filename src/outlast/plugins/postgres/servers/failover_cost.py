@@ -13,7 +13,7 @@ from typing import Final
 
 from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.plugins.postgres.servers.inspection import SeenStandby, Survey
-from outlast.plugins.postgres.servers.refused import REPLICATION
+from outlast.plugins.postgres.servers.restricted_functions import REPLICATION
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
 
 WAITED_FOR: Final = ("sync", "quorum")

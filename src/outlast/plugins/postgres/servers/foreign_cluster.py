@@ -15,8 +15,14 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR, ExpectedLoss, best, failovers
 from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
-from outlast.plugins.postgres.servers.refused import RECEIVER, REPLICATION, missing_figures
-from outlast.plugins.postgres.servers.sighting import SERVERS_MAX, ServerSighting, ask, is_local, servers_of
+from outlast.plugins.postgres.servers.remote_probe import (
+    SERVERS_MAX,
+    ServerSighting,
+    ask,
+    is_local,
+    servers_of,
+)
+from outlast.plugins.postgres.servers.restricted_functions import RECEIVER, REPLICATION, missing_figures
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
 from outlast.systems.base import ClusterView, NodeView, Role
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.plugins.postgres.servers.refused import allowed_rows, find_refused
+from outlast.plugins.postgres.servers.restricted_functions import allowed_rows, find_refused
 from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, SYSTEM_ID, ServerView, server_view
 from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS, SENDERS
 from outlast.units import parse_lsn

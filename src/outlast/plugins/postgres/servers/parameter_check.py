@@ -15,12 +15,12 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.chosen import PRELOADS, postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server import quote
 from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.timeout_scaling import scaled
 
 ANSWER_TIMEOUT_S: Final = 20.0
 _NAMED: Final = re.compile(r"parameter \"([^\"]+)\"")

@@ -14,10 +14,9 @@ from outlast.clock import now_ns, seconds_between
 from outlast.config import ClusterSpec
 from outlast.errors import HostError
 from outlast.history.history import NO_POSITION, NodeObservation
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers.refused import (
+from outlast.plugins.postgres.servers.restricted_functions import (
     POSITIONS,
     RECEIVER,
     RECOVERY,
@@ -30,6 +29,7 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within, wit
 from outlast.systems.base import Cluster, ClusterView, HasServers, NodeView, Role
 from outlast.systems.probes import ObservationSink
 from outlast.systems.safety import ConfinesLoad
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.units import NS_PER_S, parse_lsn
 
 RECONNECT_S: Final = 0.2

@@ -21,10 +21,10 @@ from outlast.errors import ClusterError, StalledError
 from outlast.files import last_lines
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Completed, Host, Program
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.credentials import PASSFILE
+from outlast.timeout_scaling import scaled
 
 SOCKET_DIR: Final = "/run"
 NODE_SETTING: Final = "outlast.node"

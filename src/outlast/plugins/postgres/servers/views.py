@@ -16,7 +16,12 @@ from typing import Any, Final, TypeVar, cast
 
 import psycopg
 
-from outlast.plugins.postgres.servers.refused import POSITIONS, TIMELINES, allowed_rows, known_refused
+from outlast.plugins.postgres.servers.restricted_functions import (
+    POSITIONS,
+    TIMELINES,
+    allowed_rows,
+    known_refused,
+)
 from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.units import parse_lsn
 

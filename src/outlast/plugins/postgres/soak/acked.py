@@ -23,7 +23,7 @@ from outlast.history.history import FinalRead, History, NodeContent
 from outlast.history.op import I64, NEVER, Ops, Outcome
 from outlast.history.reading import read_new
 from outlast.history.wording import plural
-from outlast.plugins.postgres.soak.rows_as_acked import RowsAsAcked
+from outlast.plugins.postgres.soak.row_checker import RowsAsAcked
 from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
 
 NAMED_MAX: Final = 20

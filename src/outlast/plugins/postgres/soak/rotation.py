@@ -10,10 +10,10 @@ from typing import Final
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError, OutlastError
 from outlast.history.history import FaultRecord
-from outlast.pace import scaled_deadline_ns
 from outlast.plugins.postgres.soak.plan import ANY_STANDBY
 from outlast.systems.base import Cluster, HasCandidates, HasPrimary, Switchable
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled_deadline_ns
 
 FAULT: Final = "failover"
 CAUGHT_UP_S: Final = 90.0

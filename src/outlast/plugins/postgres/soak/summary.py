@@ -11,8 +11,8 @@ from outlast.config.cluster import NodeSpec
 from outlast.history._lab_differences import described
 from outlast.history.history import JSON
 from outlast.plugins.postgres.soak.cost import CostFigures
-from outlast.plugins.postgres.soak.diary import RULE, TITLE, Diary
 from outlast.plugins.postgres.soak.figures import SoakFigures
+from outlast.plugins.postgres.soak.log_files import RULE, TITLE, Diary
 from outlast.plugins.postgres.workloads.soak_writer import TABLE
 from outlast.report.findings import CheckResult
 from outlast.report.postgresql_version import version_lines

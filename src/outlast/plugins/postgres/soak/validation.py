@@ -28,7 +28,6 @@ import psycopg
 
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import HistoryError
-from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.servers.views import Connection, server_view
 from outlast.plugins.postgres.soak.acked import Acked, Mark
 from outlast.plugins.postgres.workloads.soak_rows import row_name
@@ -40,6 +39,7 @@ from outlast.plugins.postgres.workloads.soak_writer import (
     UPDATED_US_SQL,
 )
 from outlast.systems.base import Cluster, ClusterView, HasServers
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.units import parse_lsn
 
 T = TypeVar("T")

@@ -19,7 +19,6 @@ from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError, HostError
 from outlast.experiments.suites.suite import Stage, expect
 from outlast.experiments.suites.toolkit import primary, standbys, within_limit
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.views import IS_PRIMARY, Connection
 from outlast.run._timeout_cause import timeout_cause
@@ -27,6 +26,7 @@ from outlast.systems.base import HasServers
 from outlast.systems.registry import system
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 STATEMENT_TIMEOUT_S: Final = 15.0
 LOOK_TIMEOUT_S: Final = 1.0

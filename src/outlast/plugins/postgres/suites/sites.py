@@ -17,7 +17,6 @@ from outlast.errors import ClusterError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.hosts.base import Program
-from outlast.pace import scaled
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.server import NODE_SETTING
@@ -26,6 +25,7 @@ from outlast.routes.registry import route
 from outlast.systems.base import HasServers, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled
 
 DELAYS_MS: Final = (10, 25, 50)
 """Typical one-way latencies across a region, a continent and an ocean."""

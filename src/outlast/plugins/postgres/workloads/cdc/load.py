@@ -14,7 +14,6 @@ from outlast.errors import ClusterError, HarnessError
 from outlast.files import last_lines
 from outlast.history.changes import StreamBroke, StreamStarted, read_changes
 from outlast.hosts.base import Host, Process, Program
-from outlast.pace import scaled
 from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
@@ -24,6 +23,7 @@ from outlast.plugins.postgres.workloads.cdc.subscriber_server import SubscriberS
 from outlast.routes.registry import route
 from outlast.systems.base import Cluster, HasCandidates, Role
 from outlast.systems.wait import POLL_S, wait_for, wait_until_ready
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 
 START_TIMEOUT_S: Final = 20.0

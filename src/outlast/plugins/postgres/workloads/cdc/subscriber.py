@@ -20,7 +20,6 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from outlast.history.changes import RowDelivered, StreamDrained, StreamEvent
-from outlast.pace import scaled
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.workloads.cdc.follower import (
     SILENCE_MAX_S,
@@ -31,6 +30,7 @@ from outlast.plugins.postgres.workloads.cdc.follower import (
     follow,
 )
 from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION, SLOT
+from outlast.timeout_scaling import scaled
 from outlast.units import format_lsn, parse_lsn
 from outlast.workloads.config import WorkerConfig
 

@@ -14,13 +14,13 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast.config import WorkloadSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Host, Program
-from outlast.pace import scaled
 from outlast.plugins.postgres.clients.program_files import stage_program
 from outlast.plugins.postgres.workloads.drivers.kit import SETUPS, Driver
 from outlast.plugins.postgres.workloads.drivers.orders import OWN, PREFIX
 from outlast.plugins.postgres.workloads.drivers.settings import chosen_setups, own_program
 from outlast.plugins.postgres.workloads.drivers.toolchains import Toolchain, build
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 
 IDS_PER_SETUP: Final = 10**14

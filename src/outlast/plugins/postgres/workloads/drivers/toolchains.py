@@ -23,8 +23,8 @@ from typing import Final
 
 from outlast.errors import UnavailableError
 from outlast.hosts.state import cache_folder
-from outlast.pace import scaled
 from outlast.plugins.postgres.workloads.drivers.kit import PROGRAMS, Driver
+from outlast.timeout_scaling import scaled
 
 BUILD_TIMEOUT_S: Final = 180.0
 

@@ -18,9 +18,9 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.transactions.commit_time_estimates import Accesses
 from outlast.checkers.transactions.consistency import ORDERS, VARIANTS, split_variant
 from outlast.checkers.transactions.guessed_order import GuessedOrder
-from outlast.checkers.transactions.instants import Accesses
 from outlast.checkers.transactions.observed import case
 from outlast.checkers.transactions.open_order import OpenOrder
 from outlast.checkers.transactions.version_search import INITIAL, Conflict, Read, VersionSearch

@@ -8,14 +8,14 @@ import numpy as np
 import pytest
 from histories import Story, fault, refused, s, steady
 
-from outlast.checkers.availability.errors_outside import ErrorsOutside
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.availability.rejoin import Rejoin
+from outlast.checkers.availability.unexpected_errors import ErrorsOutside
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.checkers.durability.replicas_equal import ReplicasEqual
 from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.checkers.too_busy import AsPlanned, excused, figures, too_busy
+from outlast.checkers.overload import AsPlanned, excused, figures, too_busy
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.lateness import Lateness
 from outlast.history.op import UNSENT

@@ -19,7 +19,7 @@ from outlast.history.lateness import Lateness
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
 from outlast.run.load import Load
-from outlast.run.own_watch import OwnWatch
+from outlast.run.overload_monitor import OwnWatch
 from outlast.units import NS_PER_S
 
 

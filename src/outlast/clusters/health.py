@@ -10,10 +10,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from outlast.clock import now_ns, seconds_between
-from outlast.moved import moved_names
 from outlast.systems.base import Cluster, ClusterView
 from outlast.systems.probes import ConfirmsHealth, leadership_trouble
 from outlast.systems.wait import wait_for
@@ -75,7 +74,3 @@ def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
             troubles.append(f"the load balancer has marked {node.name} as down")
     missing = next(filter(None, troubles), "")
     return replace(view, ready=not missing, nodes=nodes, missing=missing)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.moved import moved_names
-from outlast.pace import scaled
+from outlast.timeout_scaling import scaled
 
 LIBRARIES_CHECK: Final = "libraries"
 _TIMEOUT_S: Final = 30.0
@@ -41,7 +40,3 @@ def try_libraries() -> list[Diagnosis]:
             remedy,
         )
     ]
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

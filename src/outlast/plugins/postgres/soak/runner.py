@@ -15,13 +15,17 @@ from outlast.config import WorkloadSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.store import RECORDINGS
-from outlast.pace import scaled
-from outlast.plugins.postgres.servers.refused import POSITIONS, TIMELINES, find_refused, missing_figures
+from outlast.plugins.postgres.servers.restricted_functions import (
+    POSITIONS,
+    TIMELINES,
+    find_refused,
+    missing_figures,
+)
 from outlast.plugins.postgres.servers.timeline_marks import sees_replication
 from outlast.plugins.postgres.soak import figures
 from outlast.plugins.postgres.soak.acked import Acked
 from outlast.plugins.postgres.soak.cost import Meter
-from outlast.plugins.postgres.soak.diary import RULE, TITLE, Diary, node_line, progress_line
+from outlast.plugins.postgres.soak.log_files import RULE, TITLE, Diary, node_line, progress_line
 from outlast.plugins.postgres.soak.plan import ANY_STANDBY, NAME, SoakTimes, promotable, rotation, soak_drill
 from outlast.plugins.postgres.soak.rotation import Rotation
 from outlast.plugins.postgres.soak.summary import close
@@ -37,6 +41,7 @@ from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasCandidates, HasServers
 from outlast.systems.safety import ConfinesLoad, GuardsFaults
 from outlast.systems.wait import wait_until_ready
+from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 PREPARE_S: Final = 15.0

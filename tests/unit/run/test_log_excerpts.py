@@ -14,7 +14,7 @@ from histories import Row, Story, fault, s, steady
 
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Verdict
-from outlast.checkers.quoted import quoted
+from outlast.checkers.log_evidence import quoted
 from outlast.clock import now_ns
 from outlast.config.cluster import ClusterSpec
 from outlast.history.history import Said
@@ -22,8 +22,8 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument, load_run, save_run
 from outlast.report.html.page import run_page
 from outlast.run.cause_rules import rules_of
+from outlast.run.log_excerpts import SAID_MAX, what_was_said
 from outlast.run.node_logs import LOG_BYTES_MAX, store_logs
-from outlast.run.said import SAID_MAX, what_was_said
 from outlast.units import NS_PER_S
 
 REFUSAL = "INFO: My wal position exceeds maximum replication lag"
@@ -31,7 +31,7 @@ REFUSAL = "INFO: My wal position exceeds maximum replication lag"
 
 def cluster_of(logs: dict[str, Path], monkeypatch: pytest.MonkeyPatch) -> Any:
     """Return a cluster of one node that has these logs."""
-    for module in ("outlast.run.said", "outlast.run.node_logs"):
+    for module in ("outlast.run.log_excerpts", "outlast.run.node_logs"):
         monkeypatch.setattr(f"{module}.log_files", lambda _cluster, _name: logs)
     return SimpleNamespace(spec=SimpleNamespace(members=lambda: (SimpleNamespace(name="pg-node-2"),)))
 

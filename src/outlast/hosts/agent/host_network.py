@@ -65,7 +65,7 @@ class OwnNet:
         self._single = False
 
     def serve_on(self, server: RequestServer) -> None:
-        """Register handlers for the requests from the lab's wires process (see spread_rules.py)."""
+        """Register handlers for the requests from the lab's wires process (see per_host_firewall.py)."""
         server.handlers |= {
             "own_rules": lambda message, _fds, _caller: self._obey(message),
             "own_died": lambda _message, _fds, _caller: {

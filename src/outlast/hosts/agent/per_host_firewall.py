@@ -1,6 +1,6 @@
 """The rule table for labs in which Outlast does not own the bridge, such as Docker labs.
 
-The rules are stored here, and each host's agent enforces them in its own network namespace (see own_net.py).
+The rules are stored here, and each host's agent enforces them in its own network namespace (see host_network.py).
 The hosts are updated one after another within a few milliseconds. A change is therefore not atomic, as it is
 on Outlast's own bridge.
 """

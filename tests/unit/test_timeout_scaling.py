@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from outlast import pace
+from outlast import timeout_scaling
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError
 from outlast.systems.wait import wait_for
@@ -15,24 +15,26 @@ from outlast.systems.wait import wait_for
 
 @pytest.fixture(autouse=True)
 def _measured_anew() -> Iterator[None]:
-    pace.factor.cache_clear()
+    timeout_scaling.factor.cache_clear()
     yield
-    pace.factor.cache_clear()
+    timeout_scaling.factor.cache_clear()
 
 
-@pytest.mark.parametrize(("given", "factor"), [("2.5", 2.5), ("0.1", 1.0), ("1000", pace.FACTOR_MAX)])
+@pytest.mark.parametrize(
+    ("given", "factor"), [("2.5", 2.5), ("0.1", 1.0), ("1000", timeout_scaling.FACTOR_MAX)]
+)
 def test_the_variable_sets_the_factor_within_its_range(
     given: str, factor: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(pace.VARIABLE, given)
-    assert pace.factor() == factor
-    assert pace.scaled(2.0) == 2.0 * factor
+    monkeypatch.setenv(timeout_scaling.VARIABLE, given)
+    assert timeout_scaling.factor() == factor
+    assert timeout_scaling.scaled(2.0) == 2.0 * factor
 
 
 @pytest.mark.parametrize("given", ["", "fast", "nan"])
 def test_a_factor_that_is_no_number_is_measured(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(pace.VARIABLE, given)
-    assert 1 <= pace.factor() <= pace.FACTOR_MAX
+    monkeypatch.setenv(timeout_scaling.VARIABLE, given)
+    assert 1 <= timeout_scaling.factor() <= timeout_scaling.FACTOR_MAX
 
 
 @pytest.mark.parametrize(
@@ -42,21 +44,21 @@ def test_a_factor_that_is_no_number_is_measured(given: str, monkeypatch: pytest.
 def test_a_machine_that_is_busy_or_slow_is_waited_for_longer(
     busy: float, slow: float, factor: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delenv(pace.VARIABLE, raising=False)
-    monkeypatch.setattr(pace, "_busyness", lambda: busy)
-    monkeypatch.setattr(pace, "_slowness", lambda: slow)
-    assert pace.factor() == factor
+    monkeypatch.delenv(timeout_scaling.VARIABLE, raising=False)
+    monkeypatch.setattr(timeout_scaling, "_busyness", lambda: busy)
+    monkeypatch.setattr(timeout_scaling, "_slowness", lambda: slow)
+    assert timeout_scaling.factor() == factor
 
 
 def test_the_factor_is_measured_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(pace.VARIABLE, raising=False)
-    monkeypatch.setattr(pace, "_slowness", iter([3.0]).__next__)
-    monkeypatch.setattr(pace, "_busyness", lambda: 0.0)
-    assert [pace.factor(), pace.factor()] == [3.0, 3.0]
+    monkeypatch.delenv(timeout_scaling.VARIABLE, raising=False)
+    monkeypatch.setattr(timeout_scaling, "_slowness", iter([3.0]).__next__)
+    monkeypatch.setattr(timeout_scaling, "_busyness", lambda: 0.0)
+    assert [timeout_scaling.factor(), timeout_scaling.factor()] == [3.0, 3.0]
 
 
 def test_a_wait_is_as_much_longer_and_its_error_says_how_long_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(pace.VARIABLE, "4")
+    monkeypatch.setenv(timeout_scaling.VARIABLE, "4")
 
     async def never() -> str:
         return "nothing"
@@ -68,10 +70,10 @@ def test_a_wait_is_as_much_longer_and_its_error_says_how_long_it_was(monkeypatch
 
 
 def test_a_limit_of_the_user_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(pace.VARIABLE, "3.7")
+    monkeypatch.setenv(timeout_scaling.VARIABLE, "3.7")
 
     async def never() -> str:
         return "nothing"
 
     with pytest.raises(ClusterError, match=r"timed out after 0\.1 s waiting for it"):
-        asyncio.run(wait_for(never, pace.unscaled(0.1), "it"))
+        asyncio.run(wait_for(never, timeout_scaling.unscaled(0.1), "it"))

@@ -16,7 +16,7 @@ from typing import Final, NoReturn
 
 from outlast.hosts.agent import messages
 from outlast.hosts.agent.messages import GATE_SOCKET
-from outlast.hosts.agent.next_host import send_to_next_host
+from outlast.hosts.agent.reject_connection import send_to_next_host
 from outlast.hosts.agent.request_server import log
 
 CHUNK_BYTES: Final = 256 * 1024

@@ -12,9 +12,9 @@ from outlast.clusters.observation import Observer
 from outlast.config import DrillSpec, stored_drill
 from outlast.errors import ConfigError
 from outlast.history.history import JSON, FaultRecord
-from outlast.pace import scaled
 from outlast.run.load import Load
 from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
 
 BY_HAND: Final = "by-hand"
 POLL_S: Final = 0.1
