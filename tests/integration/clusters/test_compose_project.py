@@ -82,6 +82,7 @@ def test_the_exporter_finds_its_probes_among_the_files_of_the_project(cluster: s
 
 def test_a_project_that_gets_monitoring_later_keeps_its_passwords_and_gets_what_it_lacks() -> None:
     assert kept_passwords("A=1\nB=2\n", "A=7\nC=8\n") == "A=1\nB=2\nC=8\n"
+    assert kept_passwords("A=1\nB=2", "A=7\nC=8\n") == "A=1\nB=2\nC=8\n"
 
 
 def test_a_project_that_is_written_again_keeps_its_passwords(tmp_path: Path) -> None:

@@ -157,7 +157,10 @@ def _is_exportable(kind: object) -> TypeGuard[HasComposeExport]:
 def kept_passwords(old: str, new: str) -> str:
     """Merge two ``.env`` texts: keep the existing passwords, and add the new ones that are missing."""
     names = {line.partition("=")[0] for line in old.splitlines()}
-    return old + lines([line for line in new.splitlines() if line.partition("=")[0] not in names])
+    added = [line for line in new.splitlines() if line.partition("=")[0] not in names]
+    if old and not old.endswith("\n"):  # as some editors save it
+        old += "\n"
+    return old + lines(added)
 
 
 def _named_volumes(mounts: object) -> list[str]:
