@@ -18,7 +18,7 @@ from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.checkers.overload import AsPlanned, excused, figures, too_busy
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.lateness import Lateness
-from outlast.history.op import UNSENT
+from outlast.history.op import UNSENT, Outcome
 
 
 def watched(wanted: float, stolen: float = 0.0, *, quiet_until: float = -1.0) -> Lateness:
@@ -178,3 +178,13 @@ def test_the_figures_are_those_of_the_whole_run() -> None:
 def test_a_few_milliseconds_make_no_machine_too_busy() -> None:
     brief = Lateness(((s(1), 0.0, 0.0), (s(1.01), 0.01, 0.01)))
     assert judged(Finding("experiment", Verdict.FAIL, "nobody leads"), brief).verdict is Verdict.FAIL
+
+
+@pytest.mark.parametrize(
+    ("at_s", "error", "verdict"),
+    [(0.0, UNSENT, "pass"), (2.0, UNSENT, "fail"), (0.0, "too many clients already", "fail")],
+)
+def test_clients_that_are_still_logging_in_are_not_errors_of_the_database(at_s, error, verdict):
+    failed = steady(at_s, at_s + 0.3, start=100, outcome=Outcome.FAIL, error=error)
+    history = Story([*steady(0, 5), *failed]).history()
+    assert ErrorsOutside("write_errors", ("append",)).check(history, 0).verdict == verdict

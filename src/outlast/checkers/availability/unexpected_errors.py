@@ -13,13 +13,20 @@ from outlast.checkers.durability.writes import EVIDENCE_MAX, nothing_acknowledge
 from outlast.checkers.values import any_of
 from outlast.history.access import without_probes
 from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast.history.op import UNSENT, Outcome
 from outlast.units import NS_PER_S
 
 CLIENT_GRACE_S: Final = 1.0
 """How long after a fault is healed an error is still attributed to it.
 
 A client that was refused during the fault reports the error only after its pause, and then tries again.
+"""
+
+WARM_UP_S: Final = 1.0
+"""How long after the workload starts its clients may be too busy to send an operation.
+
+The workload starts at the first acknowledgement, when the other clients may still be logging in. An error
+from the database counts even during this time.
 """
 
 
@@ -48,6 +55,8 @@ class ErrorsOutside:
         if not ok.any():
             return nothing_acknowledged(self.name, self.limit)
         bad = mine & ~ops.outcome_is(Outcome.OK) & (ops.invoke_ns >= history.start_ns)
+        is_warming_up = ops.invoke_ns < history.start_ns + int(WARM_UP_S * NS_PER_S)
+        bad &= ~(is_warming_up & ops.error_is(UNSENT))
         grace_ns = int(CLIENT_GRACE_S * NS_PER_S)
         windows = tuple((start, end + grace_ns) for start, end in fault_windows(history))
         begun = outside(ops.invoke_ns, windows)
