@@ -26,6 +26,7 @@ from outlast.cli.main import run
         (["--set", "checks.replay_lag_s=fast"], "checks.replay_lag_s"),
         (["--set", "checks.read_errors=0.5"], "must be a whole number"),
         (["--system", "etcd"], "etcd has no PostgreSQL servers"),
+        (["--system", "streaming", "--set", "nodes=[a, {name: b, role: read-only}]"], "no node to promote"),
     ],
 )
 def test_bad_usage_is_refused_by_name_and_nothing_is_made(

@@ -38,12 +38,12 @@ from outlast.config import ClusterSpec, load_cluster, split_overrides
 from outlast.errors import ClusterError, HistoryError, UnavailableError
 from outlast.history.history import JSON
 from outlast.plugins.postgres.soak.log_files import Diary
-from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings
+from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
 from outlast.plugins.postgres.soak.runner import Director
 from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
-from outlast.systems.base import Cluster, HasPrimary, HasServers, Switchable
+from outlast.systems.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
 
 PLAIN_EVERY: Final = 10
 """If stderr is not a terminal, only one in this many progress lines is printed."""
@@ -127,9 +127,9 @@ class SoakOptions(RunOptions):
 async def soak(options: SoakOptions) -> int:
     """Run a long workload with regular failovers, and compare every row on every node.
 
-    Every node becomes the primary in turn, including read-only nodes. The soak passes if every failover completes,
-    every validation finds identical data, no committed row is lost or changed on any node, and replication lag stays
-    under one second.
+    Every node becomes the primary in turn. Read-only nodes take part on Patroni, and are left out on other systems.
+    The soak passes if every failover completes, every validation finds identical data, no committed row is lost or
+    changed on any node, and replication lag stays under one second.
     """
     if options.system is not None and options.config is not None:
         raise click.UsageError("--system and --config are synonyms; use only one of them")
@@ -152,7 +152,9 @@ async def soak(options: SoakOptions) -> int:
     if options.as_json:
         print_json(_document(report))
     else:
-        show_run(report, *((kind.capitalize(), str(path)) for kind, path in diary.files.items()))
+        show_run(
+            report, *((kind.replace("_", " ").capitalize(), str(path)) for kind, path in diary.files.items())
+        )
     return EXIT_CODES[result.verdict]
 
 
@@ -176,6 +178,10 @@ async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
     check_settings(times, for_drill)
     async with lifecycle.dry_lab(spec) as cluster:
         _check_able(cluster, times)
+        candidates = promotable(spec, isinstance(cluster, HasCandidates))
+        rotation(
+            candidates, spec.primary().name, len(times.failovers())
+        )  # refuses a cluster without a candidate
     return spec
 
 

@@ -91,7 +91,7 @@ def rotation(nodes: Sequence[str], leader: str, count: int) -> tuple[str, ...]:
     """
     others = len(nodes) - (leader in nodes)
     if count and not others:
-        raise ConfigError("there is no node to promote", hint="use a cluster with at least two nodes")
+        raise ConfigError("there is no node to promote", hint="add a standby that is not read-only")
     first = nodes.index(leader) if leader in nodes else -1
     return tuple(nodes[(first + number) % len(nodes)] for number in range(1, count + 1))
 
