@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from outlast.checkers.causes.cause import Cause, SettingChange
@@ -21,15 +22,18 @@ def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Caus
         f"{_deciding_setting(spec)} cannot meet the limit of {limit_s:g} s reliably, because a failover can then "
         f"take up to {model.outage_s:g} s ({model.reason})."
     )
+    kind = system(spec.system)
+    # If even the earliest detection comes too late, an idle machine would miss the limit too.
+    is_certain = kind.knob is not None and kind.knob.rule_s(spec)[0] > limit_s
+    cause = Cause(TIMEOUTS_EXCEED_LIMIT, sentence, permanent=is_certain)
+
     symptom = ObservedSymptom(
         kind=FindingKind.SLOW_RECOVERY, drill=load_drill("primary-power-off"), rto_s=limit_s
     )
-    remedies = system(spec.system).remedies(spec, symptom)
+    remedies = kind.remedies(spec, symptom)
     if not remedies:
-        return Cause(TIMEOUTS_EXCEED_LIMIT, sentence, remedy="Shorten the cluster manager's timeouts.")
-    return Cause(
-        TIMEOUTS_EXCEED_LIMIT, sentence, change=SettingChange(remedies[0].settings, remedies[0].cost)
-    )
+        return replace(cause, remedy="Shorten the cluster manager's timeouts.")
+    return replace(cause, change=SettingChange(remedies[0].settings, remedies[0].cost))
 
 
 def _deciding_setting(spec: ClusterSpec) -> str:

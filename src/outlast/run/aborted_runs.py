@@ -142,9 +142,10 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         },
     )
     document = without_secrets(document)
+    since_ns = what.start_ns or what.began_ns
     said: tuple[Said, ...] = ()
     if what.cluster is not None:
-        logs = await collect_logs(what.cluster, folder, what.start_ns or what.began_ns, what.faults)
+        logs = await collect_logs(what.cluster, folder, since_ns, what.faults)
         document = replace(document, notes={**document.notes, **logs})
         await asyncio.to_thread(store_logs, what.cluster, folder)
         said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults, (), logs)
@@ -158,15 +159,12 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         complete=False,
         lateness=what.lateness,
         said=said,
-        operator_actions=() if what.cluster is None else operator_actions(what.cluster, what.start_ns),
+        operator_actions=() if what.cluster is None else operator_actions(what.cluster, since_ns),
     )
     diagnostician = diagnostician_for(document)
+    # A check in code may already know its cause.
     explained = (
-        # A check that is written in code may already have set the cause of its failure.
-        finding
-        if finding.cause and finding.verdict is Verdict.FAIL
-        else diagnostician.explained(finding, history)
-        for finding in findings
+        finding if finding.cause else diagnostician.explained(finding, history) for finding in findings
     )
     document = replace(document, findings=tuple(map(finding_document, explained)))
     await asyncio.to_thread(save_run, folder, history, document)

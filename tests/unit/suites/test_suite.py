@@ -82,9 +82,13 @@ async def test_a_suite_that_is_stopped_ends_early_with_what_there_is(tmp_path: P
 @pytest.mark.parametrize(
     ("name", "system", "reason"),
     [
-        ("consensus", "streaming", "requires has-keys, which streaming does not support"),
-        ("consensus", "patroni", "requires 3 etcd members, and patroni has 1; use --set dcs=3"),
-        ("failover", "raftlog", "requires has-servers, which raftlog does not support"),
+        (
+            "consensus",
+            "streaming",
+            "requires a key-value store such as etcd, which streaming does not support",
+        ),
+        ("consensus", "patroni", "at least 3 etcd members (dcs=3), and this one has 1"),
+        ("failover", "raftlog", "requires PostgreSQL servers, which raftlog does not support"),
     ],
 )
 def test_a_suite_with_nothing_to_run_is_refused_before_a_lab_starts(name, system, reason):
@@ -93,6 +97,13 @@ def test_a_suite_with_nothing_to_run_is_refused_before_a_lab_starts(name, system
     assert (done.code, done.out, start.call_count) == (64, "", 0)
     assert f"the suite {name} has no test that can run on {system}" in done.err
     assert reason in done.err
+
+
+def test_a_test_whose_settings_the_named_system_refuses_is_named() -> None:
+    done = outlast_in_process("suite", "patroni", "--system", "repmgr")
+    assert done.code == 64
+    assert "but repmgr does not use a DCS" in done.err
+    assert "--set" not in done.err
 
 
 async def test_a_skipped_test_starts_no_lab() -> None:

@@ -106,7 +106,10 @@ async def balancers(
     verbose: bool,
     as_json: bool,
 ) -> int:
-    """Manage PostgreSQL clusters behind balancers: init, status, destroy, add-replica, remove-replica [REPLICA]."""
+    """Manage PostgreSQL clusters behind balancers.
+
+    ACTION is one of init, status, destroy, add-replica [REPLICA] and remove-replica REPLICA.
+    """
     file = _config(config)
     described, specs = load_balancers(file), load_clusters(file)
     _remember(file)

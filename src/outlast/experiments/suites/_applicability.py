@@ -20,6 +20,7 @@ from outlast.systems.safety import ConfinesLoad
 NEEDS_OWN_CLUSTER: Final = "this test needs its own cluster settings, so it cannot run in an existing lab"
 NOTHING_TO_RUN: Final = "has no test that can run"
 _NAMES_SHOWN: Final = 3
+_CAPABILITY_NAMES: Final = {"has-keys": "a key-value store such as etcd", "has-servers": "PostgreSQL servers"}
 
 
 def subject(suite: Suite, cluster: Cluster) -> Cluster:
@@ -48,7 +49,8 @@ def require_runnable(check: SuiteCheck, suite: Suite, spec: ClusterSpec, request
     cluster = planned_subject(suite, spec, request)
     for need in check.needs:
         if not isinstance(cluster, CAPABILITIES[need]):
-            raise UnavailableError(f"this test requires {need}, which {cluster.spec.system} does not support")
+            what = _CAPABILITY_NAMES.get(need, need)
+            raise UnavailableError(f"this test requires {what}, which {cluster.spec.system} does not support")
     if isinstance(cluster, ConfinesLoad) and not check.confined:
         raise UnavailableError("this test is not available on attached clusters")
     if check.require is not None:

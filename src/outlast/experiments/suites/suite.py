@@ -282,7 +282,13 @@ def _cluster_of_check(
     """Return the cluster that the suite's checks share, unless this check has settings of its own."""
     if not check.settings:
         return shared
-    return _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
+    try:
+        return _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
+    except ConfigError as error:  # the user's own settings were accepted for the shared cluster
+        raise ConfigError(
+            f"the test {check.name} requires {', '.join(check.settings)}, but {error.reason}",
+            hint="omit --system to run the suite on its own cluster, or choose other tests with --only",
+        ) from error
 
 
 def _monitored(spec: ClusterSpec, suite: Suite) -> ClusterSpec:
@@ -350,6 +356,8 @@ async def _check(
         require_runnable(check, suite, spec, request)
         async with watch.running():
             cluster = await labs.cluster(spec)
+            if request.lab is not None and (problem := (await cluster.view()).missing):
+                request.say(f"{check.name}: waiting for a healthy cluster: {problem}")
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
             if isinstance(cluster, ConfinesLoad):
                 await cluster.prepare_load()
@@ -379,7 +387,10 @@ def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedRep
 
 def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
     """Turn the findings that overload may have caused into ``invalid``. ``begun`` is a monotonic time in ns."""
-    return [excused(finding, lateness, (), begun) for finding in findings]
+    return [
+        finding if finding.cause and finding.cause.permanent else excused(finding, lateness, (), begun)
+        for finding in findings
+    ]
 
 
 async def _code_report(

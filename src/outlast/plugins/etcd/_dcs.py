@@ -34,8 +34,8 @@ class EtcdDcs(EtcdCluster):
     ) -> None:
         if len(members) < MEMBERS_MIN:
             raise UnavailableError(
-                f"this test requires {MEMBERS_MIN} etcd members, and {owner.spec.name} has {len(members)}; "
-                f"use --set dcs={MEMBERS_MIN}"
+                f"this test requires a cluster with at least {MEMBERS_MIN} etcd members (dcs={MEMBERS_MIN}), "
+                f"and this one has {len(members)}"
             )
         super().__init__(owner.lab, _etcd_spec(owner.spec, members), owner.credentials)
         self._start_member = start_member

@@ -79,7 +79,9 @@ async def _ten_records(stage: Stage) -> Sequence[Finding]:
     _, seen = await queries.on_every_node(stage, hashed, before, 10.0)
     kept = after[0] if isinstance(after[0], int) else 0
     return [
-        queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} lost power"),
+        queries.failover_finding(
+            stage, took_s, f"time until {new} accepted a write after {old} lost power", is_abrupt=True
+        ),
         within_limit("records", kept, RECORDS, f"records on {new} after the failover", at_least=True),
         expect(
             "intact",

@@ -100,7 +100,9 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
     back = (await stage.cluster.view()).node(old)
     strange = _errors_since(stage, marks)
     return [
-        queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} lost power"),
+        queries.failover_finding(
+            stage, took_s, f"time until {new} accepted a write after {old} lost power", is_abrupt=True
+        ),
         within_limit(
             "audit_rows",
             kept[0],
@@ -255,7 +257,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
             f"time until a new primary was chosen after {old} was partitioned",
             unit=" s",
         ),
-        queries.failover_finding(stage, took_s, f"time until {new} accepted a write"),
+        queries.failover_finding(stage, took_s, f"time until {new} accepted a write", is_abrupt=True),
         expect(
             "no_split_brain",
             not both,

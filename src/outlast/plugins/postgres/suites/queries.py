@@ -146,10 +146,13 @@ async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -
     return taker, round(seconds_between(since_ns, now_ns()), 3)
 
 
-def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
+def failover_finding(stage: Stage, took_s: float, summary: str, *, is_abrupt: bool = False) -> Finding:
     """Return the finding on how long a failover took.
 
     The limit is 30 s. A system that is known to fail over slowly may take as long as its timeouts add up to.
+
+    Args:
+        is_abrupt: Whether the manager had to detect the primary's loss. After a clean stop, it waits for no timeout.
     """
     spec, model = stage.cluster.spec, stage.cluster.model
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX
@@ -157,7 +160,7 @@ def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
     if slow:
         summary += f" (limit derived from the configured timeouts: {model.reason})"
     finding = within_limit("failover_s", took_s, limit, summary, unit=" s")
-    if limit < took_s <= model.outage_s:
+    if is_abrupt and limit < took_s <= model.outage_s:
         return replace(finding, cause=timeout_cause(spec, model, limit))
     return finding
 
