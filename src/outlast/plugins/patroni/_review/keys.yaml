@@ -14,7 +14,7 @@ sections:
     use_slots use_pg_rewind parameters pg_hba pg_ident pg_ctl_timeout recovery_conf callbacks basebackup rewind
     create_replica_methods create_replica_method remove_data_directory_on_rewind_failure bin_dir bin_name
     remove_data_directory_on_diverged_timelines use_unix_socket use_unix_socket_repl custom_conf config_base_name
-    pre_promote before_stop database krbsrvname
+    pre_promote before_stop database krbsrvname pg_hosts
   postgresql: >-
     listen connect_address proxy_address data_dir config_dir pgpass authentication name scope
     superuser replication pg_rewind
@@ -33,6 +33,7 @@ sections:
   restapi: >-
     listen connect_address authentication auth certfile keyfile keyfile_password cafile ciphers verify_client allowlist
     allowlist_include_members http_extra_headers https_extra_headers request_queue_size server_tokens thread_pool_size
+    handshake_timeout request_timeout
   watchdog: mode device safety_margin driver
   tags: nofailover failover_priority nosync sync_priority nostream noloadbalance clonefrom replicatefrom
   etcd: &etcd host hosts port url proxy srv srv_suffix use_proxies protocol username password cacert cert key

@@ -22,7 +22,9 @@ class ServerConfigHandler:
     CMDLINE_OPTIONS = ()
     postgresql_conf = config_dir = ""
     local_replication_address: Mapping[str, str] = {}
-    check_directories = replace_pg_hba = replace_pg_ident = staticmethod(nothing)
+    check_directories = replace_pg_hba = replace_pg_ident = replace_pg_hosts = write_restore_command = (
+        staticmethod(nothing)
+    )
     resolve_connection_addresses = save_configuration_files = setup_server_parameters = staticmethod(nothing)
     effective_configuration = None
     _strict_placeholder = "*"

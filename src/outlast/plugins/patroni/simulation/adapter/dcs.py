@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import SimpleNamespace
 from typing import Any, Final
 
@@ -21,6 +22,27 @@ _LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch"
 _LEASE_NOT_FOUND: Final[Message] = {"error": "etcdserver: requested lease not found", "code": 5}
 
 
+class WatchInterrupter:
+    """Replaces ``Interrupter``, with which Patroni 4.1.6 and later end a watch instead of closing its socket."""
+
+    def __init__(self) -> None:
+        self._is_set = False
+        self.close_watch: Callable[[], object] = nothing
+
+    def interrupt(self) -> None:
+        self._is_set = True
+        self.close_watch()
+
+    def clear(self) -> None:
+        self._is_set, self.close_watch = False, nothing
+
+    def is_set(self) -> bool:
+        return self._is_set
+
+    def armed(self) -> contextlib.AbstractContextManager[None]:
+        return contextlib.nullcontext()
+
+
 class WatchResponse:
     """The open response of a watch, and its socket. Events go straight to the cache, which saves a task switch."""
 
@@ -32,6 +54,10 @@ class WatchResponse:
         self._watch = self._world.etcd.watch(context.clock.current.process, member, revision, self._deliver)
         self._is_closed = False
         self.connection = self.sock = self
+        if (interrupter := getattr(self._cache, "_watch_interrupter", None)) is not None:
+            interrupter.close_watch = self.close
+            if interrupter.is_set():
+                self.close()
 
     def _deliver(self, event: Message) -> None:
         store = self._world.etcd
@@ -187,11 +213,15 @@ def install(sandbox: Sandbox, context: Context) -> None:
         ),
         "dns": stand_in(resolver=None),
     }
+    sandbox.overrides["patroni.interrupt"] = {"urllib3": urllib3}  # it only subclasses urllib3's connections
     context.expected += (etcd.EtcdException,)
 
 
 def connect(sandbox: Sandbox, context: Context) -> None:
     """Patch Patroni's loaded etcd client to skip base64, name resolution and JSON."""
+    if sandbox.has("patroni.interrupt"):
+        interrupt = sandbox.load("patroni.interrupt")
+        interrupt.Interrupter, interrupt.make_interruptible = WatchInterrupter, nothing
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
     base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)

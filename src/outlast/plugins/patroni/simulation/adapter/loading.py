@@ -27,6 +27,24 @@ class CallbackName(enum.StrEnum):
     ON_ROLE_CHANGE = enum.auto()
 
 
+class IdleShutdownGuard:
+    """Replaces the thread that, since Patroni 4.1.6, stops PostgreSQL if the main thread is stuck after SIGTERM.
+
+    A simulated SIGTERM always interrupts the main thread, so the guard never has to act.
+    """
+
+    start = notify = extend_grace = finish = staticmethod(nothing)
+
+    def __init__(self, **_callbacks: object) -> None:
+        pass
+
+    def claim_normal(self) -> bool:
+        return True
+
+    def owns_stop(self) -> bool:
+        return False
+
+
 def load_patroni(
     package: Path, context: Context, dynamic: Mapping[str, Any], *, can_rewind: bool, has_watchdog: bool
 ) -> Callable[[PatroniConfig], Any]:
@@ -55,7 +73,9 @@ def load_patroni(
     shortcuts.connect(sandbox, dynamic)
     sandbox.load("patroni.postgresql").data_directory_is_empty = lambda _path: not context.server.has_data
     sandbox.load("patroni.ha")
-    daemon = sandbox.load("patroni.__main__").Patroni
+    main = sandbox.load("patroni.__main__")
+    main.ShutdownGuard = IdleShutdownGuard
+    daemon = main.Patroni
     if "patroni_logger" in inspect.signature(daemon).parameters:
         return functools.partial(daemon, patroni_logger=logger)
     return daemon  # type: ignore[no-any-return]
@@ -67,7 +87,9 @@ def _install_process(sandbox: Sandbox, context: Context) -> object:
     manager = stand_in(
         queue_size=0,
         NORMAL_LOG_QUEUE_SIZE=2,
-        **dict.fromkeys(("start", "shutdown", "reload_config", "update_loggers"), nothing),
+        **dict.fromkeys(
+            ("start", "shutdown", "reload_config", "update_loggers", "report_shutdown_timeout"), nothing
+        ),
     )
     sandbox.modules |= {
         "sys": stand_in(**vars(sys) | {"modules": sandbox.modules}),

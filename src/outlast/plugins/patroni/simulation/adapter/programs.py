@@ -176,6 +176,9 @@ def install(sandbox: Sandbox, context: Context, programs: ServerPrograms) -> Non
     class CancellableSubprocess:
         is_cancelled = False
 
+        def __init__(self, _is_stopping: object = None) -> None:
+            pass
+
         def call(
             self, argv: Sequence[str], communicate: dict[str, bytes] | None = None, **_env: object
         ) -> int:
@@ -190,6 +193,8 @@ def install(sandbox: Sandbox, context: Context, programs: ServerPrograms) -> Non
             self.is_cancelled = False
 
     class PostmasterProcess(Postmaster):
+        alive = staticmethod(Postmaster.is_running)
+
         @staticmethod
         def from_pidfile(*_paths: str) -> Postmaster | None:
             return PostmasterProcess(context) if context.server.process.is_alive else None
@@ -215,7 +220,7 @@ def install(sandbox: Sandbox, context: Context, programs: ServerPrograms) -> Non
     bootstrap = stand_in(running_custom_bootstrap=False, clone=context.checked(programs.clone))
     sandbox.modules |= {
         "os": stand_in(name="posix", environ={}, devnull="null", path=paths, listdir=lambda _path: []),
-        "psutil": stand_in(TimeoutExpired=TimeoutError),
+        "psutil": stand_in(TimeoutExpired=TimeoutError, AccessDenied=PermissionError, Process=Postmaster),
         "shutil": stand_in(rmtree=remove_data),
         "subprocess": stand_in(
             call=call,

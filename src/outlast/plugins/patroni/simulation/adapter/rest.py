@@ -79,7 +79,7 @@ def connect(sandbox: Sandbox, context: Context) -> None:
 
     class RestApiServer:
         query = api.RestApiServer.query
-        reload_config = staticmethod(nothing)
+        reload_config = wait = staticmethod(nothing)
 
         def __init__(self, patroni: object, config: Mapping[str, str]) -> None:
             self.patroni = patroni

@@ -46,6 +46,10 @@ class Sandbox:
             self._execute(name)
         return self.modules[name]
 
+    def has(self, name: str) -> bool:
+        """Return whether this version of Patroni has a module."""
+        return self._source(name) is not None
+
     def _source(self, name: str) -> Path | None:
         path = self._package.joinpath(*name.split(".")[1:])
         return next(

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
+from weakref import WeakValueDictionary
 
 from outlast.plugins.patroni.simulation.adapter.context import nothing
 from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
@@ -82,7 +83,10 @@ class VirtualCondition(VirtualEvent):
         self.clear()
         return super().wait(timeout)
 
-    notify = VirtualEvent.set
+    def wait_for(self, predicate: Callable[[], bool], timeout: float | None = None) -> bool:
+        return self._signal.until(predicate, timeout)
+
+    notify = notify_all = VirtualEvent.set
 
 
 class VirtualFuture:
@@ -112,13 +116,22 @@ def _as_completed(futures: Sequence[VirtualFuture]) -> list[VirtualFuture]:
 
 
 def _threading(clock: Scheduler, lock: Callable[[], object]) -> ModuleType:
+    running: WeakValueDictionary[Task, Thread] = WeakValueDictionary()
+
     class Thread:
-        def __init__(self, target: Callable[..., object] | None = None, args: Sequence[object] = ()) -> None:
+        def __init__(
+            self, target: Callable[..., object] | None = None, args: Sequence[object] = (), **_options: object
+        ) -> None:
             if target is not None:
                 self.run = functools.partial(target, *args)
 
         def start(self) -> None:
-            VirtualFuture(clock, self.run)
+            VirtualFuture(clock, self._run_as_current)
+
+        def _run_as_current(self) -> None:
+            self.ident = clock.current
+            running[clock.current] = self
+            self.run()
 
     return stand_in(
         Thread=Thread,
@@ -126,7 +139,9 @@ def _threading(clock: Scheduler, lock: Callable[[], object]) -> ModuleType:
         RLock=lock,
         Event=functools.partial(VirtualEvent, clock),
         Condition=functools.partial(VirtualCondition, clock),
-        current_thread=lambda: SimpleNamespace(ident=clock.current),
+        current_thread=lambda: running.get(clock.current) or SimpleNamespace(ident=clock.current),
+        main_thread=nothing,
+        local=SimpleNamespace,
         stack_size=None,
     )
 
