@@ -139,10 +139,10 @@ def test_a_matrix_skips_what_a_system_lacks_and_refuses_what_none_has() -> None:
     assert outlast_in_process("matrix", "--drills", write(f"{KILL} replica"), *words).code == USAGE
 
 
-def test_a_suite_skips_a_drill_that_the_system_cannot_run() -> None:
+def test_a_suite_whose_only_drill_the_system_cannot_run_is_refused() -> None:
     done = outlast_in_process("suite", "manager", "--only", "manager-kill", "--system", "streaming", "--json")
-    assert done.json["verdict"] == "invalid"
-    assert "has no cluster manager" in done.out
+    assert done.code == 64
+    assert "has no cluster manager" in done.json["error"]["message"]
 
 
 @pytest.mark.parametrize(

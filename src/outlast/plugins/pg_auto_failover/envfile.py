@@ -31,7 +31,6 @@ from outlast.config.formats.env import parse_env
 from outlast.config.formats.templates import placeholder_in, unfilled
 from outlast.errors import ConfigError
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
-from outlast.plugins.pg_auto_failover.settings import health_check_rules
 from outlast.plugins.postgres.section import DATASET, POSTGRESQL
 
 _KEYS = ("LOAD_SCHEMA", "LOAD_TEST_DATA", "APP_USER", "APP_PASSWORD", "POSTGRES_PASSWORD", "PG_HBA_CIDR")
@@ -80,6 +79,9 @@ class EnvSettings:
         if self.load_test_data is not None:
             spec = replace(spec, sample_rows=self.load_test_data)
         if self.pg_hba_cidr is not None:
+            # Imported here, because loading a cluster file must not import the database driver.
+            from outlast.plugins.pg_auto_failover.settings import health_check_rules
+
             # The user's rules precede the lab's, so this one would otherwise admit the health check's role too.
             guard = health_check_rules(spec) if spec.system == "pg_auto_failover" else []
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
