@@ -22,7 +22,7 @@ _LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch"
 _LEASE_NOT_FOUND: Final[Message] = {"error": "etcdserver: requested lease not found", "code": 5}
 
 
-class WatchInterrupter:
+class _WatchInterrupter:
     """Replaces ``Interrupter``, with which Patroni 4.1.6 and later end a watch instead of closing its socket."""
 
     def __init__(self) -> None:
@@ -221,7 +221,7 @@ def connect(sandbox: Sandbox, context: Context) -> None:
     """Patch Patroni's loaded etcd client to skip base64, name resolution and JSON."""
     if sandbox.has("patroni.interrupt"):
         interrupt = sandbox.load("patroni.interrupt")
-        interrupt.Interrupter, interrupt.make_interruptible = WatchInterrupter, nothing
+        interrupt.Interrupter, interrupt.make_interruptible = _WatchInterrupter, nothing
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
     base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)

@@ -27,7 +27,7 @@ class CallbackName(enum.StrEnum):
     ON_ROLE_CHANGE = enum.auto()
 
 
-class IdleShutdownGuard:
+class _IdleShutdownGuard:
     """Replaces the thread that, since Patroni 4.1.6, stops PostgreSQL if the main thread is stuck after SIGTERM.
 
     A simulated SIGTERM always interrupts the main thread, so the guard never has to act.
@@ -74,7 +74,7 @@ def load_patroni(
     sandbox.load("patroni.postgresql").data_directory_is_empty = lambda _path: not context.server.has_data
     sandbox.load("patroni.ha")
     main = sandbox.load("patroni.__main__")
-    main.ShutdownGuard = IdleShutdownGuard
+    main.ShutdownGuard = _IdleShutdownGuard
     daemon = main.Patroni
     if "patroni_logger" in inspect.signature(daemon).parameters:
         return functools.partial(daemon, patroni_logger=logger)
