@@ -13,8 +13,13 @@ from outlast.plugins._stack.collect.output import collect_hosts
 pytestmark = pytest.mark.lab
 
 ENTER = """set -e; PATH=/usr/local/bin:/usr/bin:/usr/sbin; hostname "${0##*/}"; mount --bind -o ro "$0" "$0"
-mount --rbind /usr "$0/usr"; mount --bind "$0/local" "$0/usr/local"; mount --bind /dev/null "$0/dev/null"
+for part in bin sbin lib lib64; do mount --rbind "/usr/$part" "$0/usr/$part"; done
+mount -t tmpfs none "$0/usr/lib/systemd" || :; mount --bind /dev/null "$0/dev/null"
 exec chroot "$0" "$@"
+"""
+SYSTEMCTL = """#!/bin/sh
+case $2 in ha.service) set -- $1 {ha};; keepalived.service) set -- $1 enabled active;; *) exit 1;; esac
+case $1 in is-enabled) echo $2;; is-active) echo $3;; esac
 """
 COPIED = {
     "etc/systemd/system/ha.service": "[Service]\nExecStart=/opt/venv/bin/patroni /srv/ha.yml\n",
@@ -23,15 +28,23 @@ COPIED = {
     "srv/ha.yml": "postgresql: {data_dir: /srv/data, password: top-secret, callbacks: {on_start: /opt/hook}}\n",
     "opt/hook": "#!/bin/sh\ncat /etc/shadow /srv/orders.csv /../../opt/next.sh\nlogin top-secret\n",
     "opt/next.sh": "echo next\n",
-    "etc/keepalived/keepalived.conf": "virtual_ipaddress {\n 192.0.2.100/24\n}\n",
-    "etc/keepalived/$(a) 'b.conf": "an odd name\n",
+    "usr/local/lib/systemd/system/keepalived.service": "[Service]\nEnvironmentFile=-/etc/default/%p\n"
+    "ExecStart=/usr/sbin/keepalived\n",
+    "etc/default/keepalived": "DAEMON_ARGS=\n",
+    "etc/keepalived/keepalived.conf": "virtual_ipaddress {\n 192.0.2.100/24\n}\ninclude /etc/keepalived/more/*\n"
+    "notify /usr/libexec/keepalived/moved\n",
+    "etc/keepalived/more/$(a) 'b.conf": "an odd name\n",
+    "usr/libexec/keepalived/moved": "#!/bin/sh\n",
     "srv/data/pg_hba.conf": "local all all peer\n",
     "srv/data/postgresql.auto.conf": "synchronous_commit = off\n",
     "dev/watchdog": "",
 }
 OTHERS = {
     "etc/systemd/system/mail.service": "[Service]\nExecStart=/usr/bin/mail\n",
-    "etc/keepalived/identity": "x\n-----BEGIN EC PRIVATE KEY-----\n",
+    "etc/default/payroll": "LICENCE=x\n",
+    "etc/haproxy/haproxy.cfg": "global\n",
+    "etc/keepalived/keepalived.conf.sample": "virtual_ipaddress {\n 198.51.100.7\n}\n",
+    "etc/keepalived/more/identity": "x\n-----BEGIN EC PRIVATE KEY-----\n",
     "etc/shadow": "root:x\n",
     "etc/hosts": "192.0.2.100 db-vip\n198.51.100.2 db2-sync\n192.0.2.2 db2\n192.0.2.9 mail\n",
     "srv/orders.csv": "1,2\n",
@@ -39,9 +52,9 @@ OTHERS = {
     "srv/data/postgresql.conf": "port = 5432\n",
     "srv/data/patroni.dynamic.json": '{"ttl": 45}',
     "opt/venv/bin/patroni": "#!/bin/sh\necho patroni 4.0.1\n",
-    "local/bin/systemctl": '#!/bin/sh\n[ "$2" = ha.service ] && echo enabled\n',
+    "usr/local/bin/systemctl": SYSTEMCTL.format(ha="enabled active"),
     "dev/null": "",
-    "usr/empty": "",
+    **{f"usr/{part}/empty": "" for part in ("bin", "sbin", "lib", "lib64")},
 }
 
 
@@ -49,7 +62,7 @@ def host(top: Path, number: int, process: str = "") -> MachineAccess:
     root = top / f"db{number}"
     addresses = ("a inet 192.0.2.100/24", f"a inet 192.0.2.{number}/25", f"b inet 198.51.100.{number}/24")
     printed = {"ip": "\n".join(f"2: {one}" for one in addresses), "ps": process}
-    programs = {f"local/bin/{name}": f"#!/bin/sh\necho '{text}'\n" for name, text in printed.items()}
+    programs = {f"usr/local/bin/{name}": f"#!/bin/sh\necho '{text}'\n" for name, text in printed.items()}
     for path, text in (COPIED | OTHERS | programs).items():
         (root / path).parent.mkdir(parents=True, exist_ok=True)
         (root / path).touch(0o755 if text.startswith("#!") else 0o644)
@@ -65,7 +78,10 @@ async def test_only_the_configuration_is_copied_and_the_primary_comes_first(tmp_
     files = {
         str(one.relative_to(out / "db1")): one.read_text() for one in out.glob("db1/**/*") if one.is_file()
     }
-    assert files.pop("etc/systemd/system-preset/50-collected.preset") == "enable ha.service\n"
+    assert (
+        files.pop("etc/systemd/system-preset/50-collected.preset")
+        == "enable ha.service\nenable keepalived.service\n"
+    )
     new = files["opt/hook"].split()[-1]
     assert new != "top-secret"
     assert files == {path: text.replace("top-secret", new) for path, text in COPIED.items()}
@@ -77,7 +93,7 @@ async def test_only_the_configuration_is_copied_and_the_primary_comes_first(tmp_
     ]
     assert (out / "patroni-live.yml").read_text() == '{"ttl": 45}\n'
     assert "db1 patroni: patroni 4.0.1" in (out / "versions.txt").read_text()
-    assert "db1: left out /etc/keepalived/identity: it holds a private key" in notes
+    assert "db1: left out /etc/keepalived/more/identity: it holds a private key" in notes
 
 
 @pytest.mark.parametrize(
@@ -108,9 +124,7 @@ async def test_an_existing_directory_and_a_repeated_host_are_refused(tmp_path: P
 
 async def test_a_disabled_service_stays_disabled_and_unread_settings_are_a_difference(tmp_path: Path) -> None:
     access, out = host(tmp_path, 1), tmp_path / "out"
-    (tmp_path / "db1/local/bin/systemctl").write_text(
-        '#!/bin/sh\n[ "$2" = ha.service ] && echo disabled active\n'
-    )
+    (tmp_path / "db1/usr/local/bin/systemctl").write_text(SYSTEMCTL.format(ha="disabled active"))
     (tmp_path / "db1/srv/data/patroni.dynamic.json").unlink()
     await collect_hosts([access], out)
     assert (out / "db1/etc/outlast/started-by-hand").read_text() == "ha\n"

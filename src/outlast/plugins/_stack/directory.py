@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
+from outlast.plugins._deployment.facts.model import FACTS_FILE, load_facts
 from outlast.plugins._stack.model import CLIENT, LIVE_SETTINGS, HostFile, Stack, StackHost
 from outlast.plugins.postgres.importers._other_files import _is_outlasts, format_of, is_document
 from outlast.sdk import At, ConfigError, Source
@@ -16,6 +17,8 @@ from outlast.sdk import At, ConfigError, Source
 FILES_MAX: Final = 5000
 BYTES_MAX: Final = 256 << 20
 """For each host."""
+_PREFIX_MAX: Final = 29
+"""A longer prefix, such as Google Cloud's /32, leaves no address for the lab's own use."""
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}")
 
 
@@ -45,9 +48,15 @@ def read_directory(path: str) -> Stack:
             )
     if (root / LIVE_SETTINGS).exists():
         stack.live_settings = read_file(stack, root / LIVE_SETTINGS, root)
+    if (root / FACTS_FILE).exists() and (facts := read_file(stack, root / FACTS_FILE, root)):
+        stack.observed = load_facts(facts.text, facts.origin)
+        names = {host.name for host in stack.hosts}
+        stack.observed.hosts = [one for one in stack.observed.hosts if one.name in names]
     for stray in sorted(root.iterdir()):
         is_candidate = (
-            stray.name not in ("hosts", LIVE_SETTINGS) and _is_inside(stray, root) and stray.is_file()
+            stray.name not in ("hosts", LIVE_SETTINGS, FACTS_FILE)
+            and _is_inside(stray, root)
+            and stray.is_file()
         )
         if is_candidate and not is_document(stray) and not _is_outlasts(str(stray)) and format_of(str(stray)):
             is_linked = any(
@@ -78,6 +87,8 @@ def _read_line(stack: Stack, at: At, line: str) -> None:
         raise at.error(
             "expected an IPv4 address and a name", hint="for example: 192.0.2.11 db1  # dev=ens192 prefix=24"
         ) from None
+    if address.network.prefixlen > _PREFIX_MAX:
+        address = IPv4Interface(f"{written}/24")
     device = options.get("dev", "eth0")
     if not names or not all(map(_NAME.fullmatch, (*names, device))) or len(device) > 15:
         raise at.error("the name of the host or its interface is missing or invalid")

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from outlast.plugins._stack.facts import host_facts, logins, number, statements
 from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.observed import application_roles
 from outlast.plugins._stack.passwords import pgpool_logins
 from outlast.plugins._stack.services import HostService, running
 from outlast.plugins.postgres.importers.conf_file import connection_options
@@ -163,6 +164,7 @@ def pooler_passwords(stack: Stack) -> dict[str, str]:
 def application(stack: Stack) -> tuple[str, str, str]:
     """Return a role and a database that the poolers and pg_hba admit, and the pooler's name for that database."""
     reserved = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
+    reserved |= {one.settings().get("pgbouncer.auth_user", "") for one in running(stack, "pgbouncer")}
     rules = [
         rule
         for host in stack.hosts
@@ -173,7 +175,8 @@ def application(stack: Stack) -> tuple[str, str, str]:
     def admitted(column: int) -> list[str]:
         return [] if ("all", "all") in rules else [name for rule in rules for name in rule[column].split(",")]
 
-    users = [*admitted(1), *pooler_passwords(stack)]
+    observed = [name for name in application_roles(stack) if name in admitted(1) or not admitted(1)]
+    users = [*observed, *admitted(1), *pooler_passwords(stack)]
     user = next((name for name in users if _PLAIN_NAME.fullmatch(name) and name not in reserved), "appuser")
     for databases in map(_databases, running(stack, "pgbouncer")[:1]):
         if databases and "*" not in databases:

@@ -6,9 +6,10 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from outlast.plugins._deployment.settings import dig, with_variables
 from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins._stack.section import HostFacts
-from outlast.plugins._stack.services import STORES, HostService, dig, running, services_of, with_variables
+from outlast.plugins._stack.services import STORES, HostService, running, services_of
 from outlast.plugins.postgres.servers._standby_names import standby_names
 from outlast.sdk import Source
 

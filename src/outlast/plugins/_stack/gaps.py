@@ -5,13 +5,12 @@ from __future__ import annotations
 import os
 import re
 import resource
-import shlex
-from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast.plugins._deployment.commands import code_of, command_lines, invocations
 from outlast.plugins._stack.facts import statements
 from outlast.plugins._stack.guest.dns import DOCKER_DNS
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
@@ -20,23 +19,11 @@ from outlast.plugins._stack.programs import is_fetched, layers, locate
 
 _OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
-_COMMAND: Final = re.compile(
-    r"(?:(?:^\s*|[{,]\s*)(?:(?:\w+_)?command|\w+_cmd|on_(?:start|stop|restart|reload|role_change)|pre_promote|before_stop"
-    r"|post_(?:init|bootstrap))\s*[:=]|^\s*(?:script|notify(?:_[a-z]+)?|external-check command)\s|^Exec\w+=[+!@:]*)"
-    r"""\s*(?:'((?:[^']|'')*)'|"((?:\\.|[^"\\])*)"|([^,}]*))"""
-)
 _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?"
     r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
 )
 """Programs that the lab puts wherever the files expect them."""
-_BUILTINS: Final = re.compile(
-    r"alias|break|case|cd|command|continue|declare|done|esac|eval|exit|export|fi|for|function|getopts|hash|let|local"
-    r"|mapfile|popd|pushd|read(only|array)?|return|set|shift|shopt|source|trap|type(set)?|ulimit|umask|unset|wait"
-)
-_PREFIXES: Final = re.compile(
-    r"if|then|elif|else|while|until|do|time|exec|nohup|[!{]|(\S*/)?(sudo|env|timeout|(ba)?sh|python3?)|\w+=.*|\d+s?|-\w"
-)
 _CLOUD_PROGRAMS: Final = re.compile(
     r"aws|az|gcloud|gsutil|hcloud|doctl|openstack|oci|yc|s3cmd|kubectl|docker|patroni_aws|barman-cloud-.*"
 )
@@ -63,11 +50,6 @@ _NEWER_CONSUL: Final = re.compile(
     r'|raft_logstore|use_streaming_backend)"?\s*[:={]'
 )
 _UNITS: Final = {None: 8192, "B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
-
-
-def code_of(text: str) -> str:
-    """Return a text without its comments. Lines keep their numbers."""
-    return re.sub(r"(?m)^[ \t]*[#;!].*|[ \t]#.*|\r", "", text)
 
 
 def note_gaps(stack: Stack) -> None:
@@ -99,8 +81,8 @@ def note_gaps(stack: Stack) -> None:
 def _note_file(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -> None:
     code = code_of(file.text)
     functions = re.findall(r"(?m)^\s*(?:function\s+|(?=[\w-]+\s*\(\)))([\w-]+)", code)
-    for number, command in _commands(file, code):
-        for program in _programs(command):
+    for number, _, command in command_lines(file.text):
+        for program in (one.program for one in invocations(command)):
             if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
                 stack.differ(
                     file.origin,
@@ -153,43 +135,6 @@ def _advertise_etcd(stack: Stack, host: StackHost) -> None:
         stack.differ(
             host.name, "etcd finds its address by the default route", "the lab states it", decisive=False
         )
-
-
-def _commands(file: HostFile, code: str) -> Iterator[tuple[int, str]]:
-    """Yield the shell commands in a script or a configuration, each with its line."""
-    if file.text.startswith("#!"):
-        interpreter = file.text[2:].partition("\n")[0]
-        yield 1, interpreter
-        # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
-        data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
-        data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|^[^()\n]*\)"""
-        bare = re.sub(data, lambda one: "$_" + "\n$_ " * one[0].count("\n"), code)
-        yield from enumerate(bare.split("\n") if re.search(r"sh\b", interpreter) else (), start=1)
-        return
-    for number, line in enumerate(code.split("\n"), start=1):
-        if not line.lstrip().startswith("recovery_"):  # Pgpool-II looks for these in the data directory
-            yield from ((number, "".join(values)) for values in _COMMAND.findall(line))
-
-
-def _programs(command: str) -> Iterator[str]:
-    """Yield the programs that a command names literally."""
-    lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
-    lexer.whitespace_split = True
-    try:
-        words = list(lexer)
-    except ValueError:
-        words = command.split()[:1]
-    is_first = True
-    for before, word in zip(["", *words], words, strict=False):
-        if word in (";", "&&", "||", "|", "&", "("):
-            is_first = True
-        elif is_first and before == "-c" and " " in word:
-            is_first = False
-            yield from _programs(word)
-        elif is_first and before not in ("-u", "-m") and not _PREFIXES.fullmatch(word):
-            is_first = False
-            if re.fullmatch(r"/[\w./+-]+|[A-Za-z][\w.+-]*", word) and not _BUILTINS.fullmatch(word):
-                yield word
 
 
 def _exists(host: StackHost, program: str) -> bool:

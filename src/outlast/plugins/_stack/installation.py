@@ -21,6 +21,7 @@ from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, unit_log
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.observed_roles import add_observed_roles
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
@@ -197,6 +198,7 @@ class Installation:
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
             if self._cluster.facts["manager"] == "patroni":
                 await self._add_pgpool_roles(connection)
+            await add_observed_roles(self._cluster, self._stack, host.name)
             # Otherwise the first base backup waits for a spread checkpoint of the new database, for 90 s.
             await connection.execute("CHECKPOINT")
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from pydantic import ConfigDict, TypeAdapter, with_config
 
+from outlast.plugins._deployment.facts.model import FACTS_FILE
 from outlast.plugins._stack.model import Stack
 from outlast.sdk import ConfigError
 
@@ -34,6 +35,7 @@ def remember(known: KnownStack, *, watches_files: bool = True) -> None:
     stack, section = known.stack, known.document["stack"]
     files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
     paths = [*section["files"], *(file.origin for file in files if file and file.origin)]
+    paths += [str(Path(stack.origin, FACTS_FILE))] if stack.observed else []
     stamps = {path: _stamp(path) for path in paths if watches_files}
     _known[_key(section["files"], section["patch"])] = deepcopy(known), stamps
     if len(_known) > _KEPT_MAX:

@@ -9,6 +9,7 @@ from ipaddress import IPv4Interface
 from typing import Final
 
 from outlast.history._lab_differences import LabDifference
+from outlast.plugins._deployment.facts.model import ClusterFacts
 from outlast.sdk import Source
 
 CLIENT: Final = "client"
@@ -19,6 +20,7 @@ DATA_FILES: Final = "/etc/outlast/data-files"
 """Holds the user's files of Patroni's data directory until Patroni has created it."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
+COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +79,7 @@ class Stack:
         names: The address of every name that resolves in the lab, besides the hosts' own.
         client: The address of the workload's host; None for a free one beside the first host.
         live_settings: See ``LIVE_SETTINGS``.
+        observed: What ``collect`` saw on the running hosts.
         differences: What was supplied, and what the lab cannot run.
         gaps: Those differences that may make the cluster fail in the lab alone.
     """
@@ -86,6 +89,7 @@ class Stack:
     names: dict[str, str] = field(default_factory=dict)
     client: IPv4Interface | None = None
     live_settings: HostFile | None = None
+    observed: ClusterFacts | None = None
     differences: list[LabDifference] = field(default_factory=list)
     gaps: list[LabDifference] = field(default_factory=list)
 
@@ -105,4 +109,5 @@ class Stack:
         """Return a short hash of the user's files."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
         files += filter(None, [self.live_settings])
-        return hashlib.sha256(repr([file.content for file in files]).encode()).hexdigest()[:8]
+        contents = [*(file.content for file in files), *filter(None, [self.observed])]
+        return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]

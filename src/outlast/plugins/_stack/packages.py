@@ -12,7 +12,7 @@ from outlast import extras
 from outlast.errors import UnavailableError
 from outlast.files import exclusive_lock
 from outlast.hosts.state import cache_folder
-from outlast.plugins._stack.local import output_of
+from outlast.plugins._deployment.local import output_of
 from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S, _download
 
 PACKAGES: Final = {

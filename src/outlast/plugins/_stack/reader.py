@@ -14,7 +14,8 @@ from ruamel.yaml.error import YAMLError
 
 from outlast.config.document import Document
 from outlast.config.validate import validate
-from outlast.plugins._stack import facts
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins._stack import facts, observed
 from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
 from outlast.plugins._stack.first_boot import supply_first_boots
@@ -22,11 +23,11 @@ from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.known_stacks import KnownStack, recall, remember
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
-from outlast.plugins._stack.model import DATA_FILES, Stack
+from outlast.plugins._stack.model import COLLECTED_PRESET, DATA_FILES, Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
-from outlast.plugins._stack.services import dig, note_units, running, supply_units
+from outlast.plugins._stack.services import note_units, running, supply_units
 from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
@@ -57,6 +58,7 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
             read_saved_differences(stack)
         else:
             stack = place(paths)
+    observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += [one for one in stack.differences if one.decisive]
     for host in stack.hosts:
@@ -72,9 +74,11 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
     _refuse_tags(stack)
     note_units(stack)
     _set_data_files_aside(stack)
-    _supply_watchdogs(stack)
+    _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)
-    stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
+    observed.note_errors(stack)
+    if stack.observed is None:
+        stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
     return stack
 
 
@@ -99,13 +103,20 @@ def _set_data_files_aside(stack: Stack) -> None:
             host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
 
 
-def _supply_watchdogs(stack: Stack) -> None:
-    """A cluster that requires the device must have it. Any other is tested without, unless the user says so."""
+def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:
+    """Files that require the device imply it, unless they say which hosts have one. The steps of a fix add it."""
+    is_stated = stack.observed or any(
+        path in host.files for host in stack.hosts for path in ("/dev/watchdog", COLLECTED_PRESET)
+    )
+    is_added = any(re.search(r"(?m)^\+.*\bmode: *['\"]?required", diff) for diff in patch.values())
     for patroni in running(stack, "patroni"):
         mode, file = dig(patroni.yaml(), "watchdog", "mode"), patroni.host.source(patroni.config).file
         if "/dev/watchdog" in patroni.host.files:
             continue
-        if mode in ("require", "required"):
+        if mode in ("require", "required") and is_stated and not is_added:
+            lab = f"{patroni.host.name} has none, so Patroni does not promote it"
+            stack.differ(file, "a watchdog is required", lab, decisive=False)
+        elif mode in ("require", "required"):
             patroni.host.supply("/dev/watchdog", "")
             stack.differ(file, "a watchdog is required", "the lab supplies the device", decisive=False)
         elif mode in ("auto", "automatic"):
@@ -181,6 +192,7 @@ def _document(stack: Stack, paths: Sequence[str], patch: Mapping[str, str] | Non
         patch=dict(patch or {}),
         gap=next((f"{Path(one.place).name}: {one.yours}" for one in stack.gaps), ""),
         digest=stack.digest(),
+        unobserved=observed.unobserved(stack),
         manager=facts.manager_of(stack),
         entry=entry_of(stack) + f" dbname={alias}" * (alias != database),
         superuser=facts.logins(stack)["superuser"][0],

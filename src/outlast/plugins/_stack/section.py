@@ -45,6 +45,7 @@ class StackFacts(TypedDict):
     Attributes:
         patch: A diff for some of the files, which the lab's copies get. It holds an assessment's fix.
         gap: The first thing that the files need and the lab lacks, or "".
+        unobserved: What the lab had to assume about the user's hosts, or "".
         manager: The system whose log rules apply.
         entry: A connection string without a user or a database.
         names: The address of each name.
@@ -57,6 +58,7 @@ class StackFacts(TypedDict):
     patch: dict[str, str]
     gap: str
     digest: str
+    unobserved: str
     manager: str
     entry: str
     superuser: str

@@ -9,7 +9,16 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from outlast.plugins._stack.guest.units import BY_HAND, Unit, command, enabled_units, load_unit, split
+from outlast.plugins._deployment.settings import assignments
+from outlast.plugins._stack.guest.units import (
+    BY_HAND,
+    STOPPED,
+    Unit,
+    command,
+    enabled_units,
+    load_unit,
+    split,
+)
 from outlast.plugins._stack.model import FIRST_BOOT, HostFile, Stack, StackHost
 from outlast.sdk import Source
 
@@ -64,9 +73,6 @@ _HARMLESS: Final = re.compile(
     r"Group|Alias|Limit\w+|OOMScoreAdjust|Nice|IOScheduling\w+|Standard(Output|Error)|Syslog\w+|UMask|NotifyAccess"
     r"|\w+DirectoryMode|RuntimeDirectoryPreserve|RequiresMountsFor|BindReadOnlyPaths|TasksMax|ReloadPropagatedFrom"
 )
-_PATRONI_VARIABLE: Final = re.compile(
-    r"PATRONI_(?:(POSTGRESQL|RESTAPI|ETCD3?|CONSUL|ZOOKEEPER|RAFT)_(\w+)|(NAME|SCOPE))"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,27 +99,15 @@ def _parsed(source: Source) -> Mapping[str, Any]:
     return source.yaml([]).data
 
 
-def dig(document: object, *path: str) -> Any:
-    """Return the value at a path of keys, or None."""
-    for key in path:
-        document = document.get(key) if isinstance(document, Mapping) else None
-    return document
-
-
-def _settings(host: StackHost, path: str, section: str, depth: int) -> dict[str, str]:
-    """Skip what does not parse: the program itself will report that."""
+def _settings(host: StackHost, path: str, first_section: str, depth: int) -> dict[str, str]:
     found: dict[str, str] = {}
-    for line in map(str.strip, host.text(path).splitlines()):
-        if header := re.match(r"\[(\w+)\]", line):
-            section = f"{header[1]}."
-        elif entry := re.match(r"([%\w*.-]+)\s*=?\s*(?:'((?:[^']|'')*)'|([^#]*))", line):
-            name, value = entry[1], (entry[2] or entry[3] or "").strip()
-            if name.lstrip("%").startswith("include") and depth < 4:
-                target = str(PurePosixPath(path).parent / value)
-                for other in host.matching(f"{target}/*.conf") or [target]:
-                    found |= _settings(host, other, section, depth + 1)
-            else:
-                found[section + (name if section == "databases." else name.lower())] = value
+    for section, name, value in assignments(host.text(path), first_section):
+        if name.lstrip("%").startswith("include") and depth < 4:
+            target = str(PurePosixPath(path).parent / value)
+            for other in host.matching(f"{target}/*.conf") or [target]:
+                found |= _settings(host, other, section, depth + 1)
+        else:
+            found[section + name] = value
     return found
 
 
@@ -154,10 +148,10 @@ def start_by_hand(host: StackHost, *units: str) -> None:
 
 
 def services_of(host: StackHost) -> list[HostService]:
-    """Return the services that start when a host boots."""
-    services, names = [], enabled_units(host.files, host.text)
+    """Return the services that run in a new lab."""
+    services, names, stopped = [], enabled_units(host.files, host.text), host.text(STOPPED).split()
     for name in names:  # grows while it is walked
-        if (unit := load_unit(name, host.files, host.text, host.name)) is None:
+        if name in stopped or (unit := load_unit(name, host.files, host.text, host.name)) is None:
             continue
         names += [other for other in unit.related("Wants", "Requires") if other not in names]
         argv = command(unit.get("ExecStart"), unit.environment(host.text))[1]
@@ -182,7 +176,8 @@ def note_units(stack: Stack) -> None:
     for host in stack.hosts:
         services = services_of(host)
         for name in sorted(
-            set(enabled_units(host.files, host.text)) - {"ssh", "sshd", *(one.unit.name for one in services)}
+            set(enabled_units(host.files, host.text))
+            - {"ssh", "sshd", *host.text(STOPPED).split(), *(one.unit.name for one in services)}
         ):
             stack.differ(
                 host.name, f"{name}.service is enabled, but has no unit file", "the lab does not start it"
@@ -211,18 +206,3 @@ def _note_unit(stack: Stack, host: StackHost, unit: Unit) -> None:
                 line=one.line,
                 decisive=not _HARMLESS.fullmatch(key),
             )
-
-
-def with_variables(document: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
-    """Return Patroni's configuration with the names, addresses and paths that its variables override."""
-    settings = dict(document)
-    for name, value in variables.items():
-        if not value or not (setting := _PATRONI_VARIABLE.fullmatch(name)):
-            continue
-        section, key, top = (part.lower() for part in setting.groups(""))
-        if top:
-            settings[top] = value
-        else:
-            written = settings.get(section)
-            settings[section] = {**(written if isinstance(written, Mapping) else {}), key: value}
-    return settings

@@ -7,8 +7,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.plugins._stack.collect import remote
-from outlast.plugins._stack.collect.host import NAME, CollectedHost, uncommented
+from outlast.plugins._deployment.facts.services import HOST_NAME as NAME
+from outlast.plugins._deployment.remote import ask
+from outlast.plugins._stack.collect import scripts
+from outlast.plugins._stack.collect.host import CollectedHost, uncommented
 
 LOOKUPS_MAX: Final = 100
 _ADDRESS: Final = r"\d{1,3}(?:\.\d{1,3}){3}"
@@ -33,9 +35,7 @@ async def hosts_file(hosts: Sequence[CollectedHost]) -> str:
             aliases.setdefault(address, []).append(name)
     lines = ["# The first host starts as the primary. To place the workload, add a line: ADDRESS client"]
     for host in hosts:
-        found = re.findall(
-            rf"(?m)^\d+: ({NAME})\S*\s+inet ({_ADDRESS})/(\d+)", host.facts.get("addresses", "")
-        )
+        found = re.findall(rf"(?m)^\d+: ({NAME})\S*\s+inet ({_ADDRESS})/(\d+)", host.live.address_lines)
         own = [one for one in found if one[1] not in virtual and one[0] != "lo"]
         if not own:
             raise HostError(
@@ -62,7 +62,7 @@ async def _names(hosts: Sequence[CollectedHost], text: str) -> dict[str, str]:
     wanted = own | {word for word in re.findall(NAME, text) if word.partition(".")[0] in own}
     wanted |= {first or second for first, second in _HOST_NAME.findall(text)}
     for host in hosts[:2]:  # a host may resolve its own name to loopback
-        found = await remote.ask(host.access, remote.RESOLVE, sorted(wanted - names.keys())[:LOOKUPS_MAX])
+        found = await ask(host.live.access, scripts.RESOLVE, sorted(wanted - names.keys())[:LOOKUPS_MAX])
         names = _listed(found["fact"].get("hosts", "")) | names
     return names
 

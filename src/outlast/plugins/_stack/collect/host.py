@@ -4,30 +4,39 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._stack.collect import remote
+from outlast.plugins._deployment.facts.services import LiveHost
+from outlast.plugins._deployment.remote import Records, ask, encoded
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins._stack.collect import scripts
+from outlast.plugins._stack.collect.startup import Startup, startup_of
 from outlast.plugins._stack.directory import BYTES_MAX, FILES_MAX
-from outlast.plugins._stack.guest.units import BY_HAND, UNIT_DIRECTORIES
-from outlast.plugins._stack.model import HostFile, StackHost
-from outlast.plugins._stack.services import HostService, dig, services_of, supply_units
+from outlast.plugins._stack.guest.units import BY_HAND, STOPPED, UNIT_DIRECTORIES, load_unit
+from outlast.plugins._stack.model import COLLECTED_PRESET, LIVE_SETTINGS, HostFile, StackHost
+from outlast.plugins._stack.services import HostService, services_of, supply_units
 
-NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
-PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 DEPTH_MAX: Final = 8
 _NEVER: Final = re.compile(
-    r"/(dev|proc|sys|run|tmp|var/(run|log|tmp)|usr/share|(etc|usr/lib)/outlast|etc/(ssh|init\.d|sudoers\.d))/.*"
+    r"/(dev|proc|sys|run|tmp|var/(run|log|tmp)|usr/share/(doc|man)|(etc|usr/lib)/outlast|etc/(ssh|init\.d|sudoers\.d))/.*"
     r"|/etc/(g?shadow-?|passwd|group|sudoers|hosts|hostname|profile|os-release|resolv\.conf|nsswitch\.conf)"
-    r"|(/usr)?/(s?bin|lib\w*(?!\w|/systemd/system/)|pgsql-\d+)/.*(?<!\.sh)(?<!\.py)"
     r"|.*/bin/(patroni(ctl)?|python[\d.]*|etcd(ctl)?|consul|vip-manager|sudo|systemctl"
-    r"|postgres|psql|initdb|pg_ctl|zk\w+\.sh)"
+    r"|postgres|psql|initdb|pg_ctl|zk\w+\.sh)|/usr/lib/postgresql/.*"
     r"|.*/\.(ssh|aws|gnupg|git)/.*|.*(~|\.(key|pem|crt|cer|crl|csr|log|pid|bak|backup|old|orig|rpm\w+|dpkg-\w+))"
 )
-"""State, credentials, backup copies and the distribution's programs."""
+"""State, credentials, backup copies and the programs that a lab has."""
+_COMPANIONS: Final = {
+    "": r"/etc/(sysctl(\.d/[^/]*)?\.conf|first-boot\.sh)",
+    "repmgrd": r"/etc/default/repmgrd",
+    "zookeeper": r"/etc/zookeeper/conf/[^/]*\.(cfg|properties|conf)|.*/myid",
+    "confd": r"/etc/confd/.*\.(toml|tmpl)",
+    "pgbackrest": r"/etc/pgbackrest.*\.conf",
+}
+"""The files that a program reads although no other file names them."""
+_BESIDE_POSTGRESQL_CONF: Final = ("start.conf", "environment", "pg_ctl.conf", "postgresql.base.conf")
 _CONFIGURATION: Final = re.compile(
     r"/etc/.*|.*(\.(conf|cfg|ini|ya?ml|hcl|toml|env|properties|service|sh|py|lua|map)|pgpass|pcppass|/myid"
     r"|/pool_passwd|/pgpool_node_id|/userlist\.txt)"
@@ -36,7 +45,7 @@ _INCLUDE: Final = re.compile(
     r"(?m)(?:^[ \t]*(?:[%!]?include\w*|source|\.|EnvironmentFile|pool_passwd|(?:auth|hba|ident)\w*_file)"
     r"|-config-dir)[ \t=]+['\"-]?([\w./*@-]+)"
 )
-_DATA: Final = re.compile(r"(?:PGDATA|data_dir(?:ectory)?|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
+_DATA: Final = re.compile(r"(?:PGDATA|data_dir(?:ectory)?|config_dir|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
 _KEPT_BY_PATRONI: Final = ("postgresql.base.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf")
 _IN_DATA: Final = ("postgresql.conf", *_KEPT_BY_PATRONI, "myid")
 
@@ -53,67 +62,86 @@ class CollectedHost:
     notes: what the user should check. lacking: what the copy lacks, so that no drill on it should pass.
     """
 
-    access: MachineAccess
-    name: str = ""
+    live: LiveHost
     facts: dict[str, str] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)
     executables: set[str] = field(default_factory=set)
     versions: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
     lacking: list[str] = field(default_factory=list)
-    _disabled: list[str] = field(default_factory=list)
     _asked: set[str] = field(default_factory=set)
+    _followed: set[str] = field(default_factory=set)
     _in_data: set[str] = field(default_factory=set)
 
+    @property
+    def name(self) -> str:
+        """The host's short name."""
+        return self.live.facts.name
+
     async def read(self) -> None:
-        """Read the host. Raises HostError, or ConfigError for a malformed Patroni file."""
-        survey = await remote.ask(self.access, remote.SURVEY)
+        """Copy the files that the observed services use. Raises HostError, or ConfigError for a malformed file."""
+        survey = await ask(self.live.access, scripts.SURVEY)
         self.facts = survey["fact"]
-        self.name = self.facts.get("name", "").strip().partition(".")[0]
-        if not re.fullmatch(NAME, self.name) or self.name == "hosts":
-            raise HostError(f"{self.access.via} has an unusable host name: {self.name[:80]!r}")
         self._check_access(survey["denied"])
+        startup = startup_of(self.live)
+        await self._copy(self._enable(startup, survey))
+        await self._follow_all()
         homes = self.facts.get("homes", "").split()
         logins = [f"{home}/{name}" for home in homes for name in (".pgpass", ".pcppass", ".pg_service.conf")]
-        await self._copy([*self._enable(survey), *survey["path"], *logins], optional=logins)
-        followed: set[str] = set()
-        for _ in range(DEPTH_MAX):
-            new = self.files.keys() - followed
-            followed |= new
-            await self._follow(new)
-        self.lacking += [f"the files that {path} names" for path in self.files.keys() - followed]
-        await self._read_services()
-        if "watchdog" in self.facts:
+        await self._copy([*self._configurations(survey["path"]), *logins], optional=logins)
+        await self._follow_all()
+        await self._read_services(startup, survey["path"])
+        watchdog = self.live.facts.watchdog
+        if (watchdog.is_armed or not watchdog.problem) if watchdog else "watchdog" in self.facts:
             self.files["/dev/watchdog"] = ""
 
-    def _enable(self, survey: remote.Records) -> list[str]:
+    def _enable(self, startup: Startup, survey: Records) -> list[str]:
         """Write the preset, and return the paths at which its units may be."""
-        states = {
-            name: text.split() for name, text in survey["unit"].items() if re.fullmatch(r"[\w@.-]+", name)
-        }
-        units = [name for name, state in states.items() if {"enabled", "active"} & set(state)]
+        units = [*startup.enabled, *startup.by_hand]
         if not units:
             raise HostError(
                 f"{self.name} has no enabled or running service of a PostgreSQL cluster",
                 hint="collect finds systemd services; it does not look into containers",
             )
-        self.files[PRESET] = "".join(f"enable {name}.service\n" for name in units)
-        self._disabled = [name for name in units if "disabled" in states[name]]
+        self.files[COLLECTED_PRESET] = "".join(f"enable {name}.service\n" for name in units)
+        self.files |= startup.units
         stems = {stem for name in units for stem in (name, re.sub("@.*", "@", name))}
         paths = [
             f"{top}/{stem}.service" for top in (*UNIT_DIRECTORIES, "/lib/systemd/system") for stem in stems
         ]
-        paths += [f"{UNIT_DIRECTORIES[0]}/{name}.service" for name in states]  # a script may start these
-        return paths + [path for path in survey["drop-in"] if path.rpartition(".d/")[0] in paths]
+        observed = self.live.facts.units
+        paths += [
+            f"{UNIT_DIRECTORIES[0]}/{unit.name}.service" for unit in observed
+        ]  # a script may start these
+        paths += [path for path in survey["drop-in"] if path.rpartition(".d/")[0] in paths]
+        return paths + [path for unit in observed if unit.name in units for path in unit.files]
+
+    def _stack_host(self, listed: Iterable[str] = ()) -> StackHost:
+        """Return the host as a lab would see it. listed: paths of files that exist, but are not copied yet."""
+        texts = dict.fromkeys(listed, "") | self.files
+        host = StackHost(self.name, [], files={path: HostFile(encoded(text)) for path, text in texts.items()})
+        supply_units(host)
+        return host
+
+    def _configurations(self, listed: Collection[str]) -> set[str]:
+        """Return the files that the processes read, and those that a service reads unless it is told otherwise."""
+        services = services_of(self._stack_host(path for path in listed if not _NEVER.fullmatch(path)))
+        paths = {path for process in self.live.facts.processes for path in process.files}
+        paths |= {one.config for one in services if one.config and (one.program != "consul" or not paths)}
+        for path in [one for one in paths if re.fullmatch(r"/etc/.*/postgresql\.conf", one)]:
+            paths.update(posixpath.join(posixpath.dirname(path), name) for name in _BESIDE_POSTGRESQL_CONF)
+        names = {"", *(name for one in services for name in (one.program, one.unit.name))} - {"pgbackrest"}
+        return paths | _companions(names, listed)
 
     def _check_access(self, denied: Iterable[str]) -> None:
         if path := min(denied, default=None):
             raise HostError(
-                f"{self.name}: permission denied: {path}", hint=None if self.access.sudo else "add --sudo"
+                f"{self.name}: permission denied: {path}",
+                hint=None if self.live.access.sudo else "add --sudo",
             )
 
     async def _copy(
-        self, paths: Iterable[str], script: str = remote.READ, optional: Iterable[str] = ()
+        self, paths: Iterable[str], script: str = scripts.READ, optional: Iterable[str] = ()
     ) -> None:
         normal = {posixpath.normpath("/" + path.lstrip("/")) for path in paths}
         wanted = {path for path in normal - self._asked if path.isprintable() and not _NEVER.fullmatch(path)}
@@ -124,7 +152,7 @@ class CollectedHost:
             )
         if not wanted:
             return
-        found = await remote.ask(self.access, script, sorted(wanted))
+        found = await ask(self.live.access, script, sorted(wanted))
         self._check_access(found["denied"].keys() - set(optional))
         self.notes += [f"cannot look for {path} without --sudo" for path in found["denied"]]
         self.notes += [f"left out {path}: {reason.strip()}" for path, reason in found["omitted"].items()]
@@ -137,13 +165,41 @@ class CollectedHost:
             if not is_generated and not text.startswith("-----BEGIN"):
                 self.files[re.sub(r"^/(?=(lib|s?bin)/)", "/usr/", path)] = text
 
-    async def _follow(self, paths: set[str]) -> None:
-        """Copy the files that some files name."""
+    async def _follow_all(self) -> None:
+        """Copy the files that the copied ones name, and so on."""
+        for _ in range(DEPTH_MAX):
+            new = {path: self._statements(path) for path in self.files.keys() - self._followed}
+            self._followed |= new.keys()
+            await self._follow(new)
+        self.lacking += [f"the files that {path} names" for path in self.files.keys() - self._followed]
+
+    def _statements(self, path: str) -> str:
+        """Return a file without its comments, and a unit with its specifiers replaced for each instance."""
+        if not (found := re.fullmatch(r".*/systemd/system/([^/]+)\.service(\.d/.*)?", path)):
+            return uncommented(self.files[path])
+        stem, lines = found[1], []
+        instances = [
+            one.name for one in self.live.facts.units if stem.endswith("@") and one.name.startswith(stem)
+        ]
+        host = self._stack_host()
+        for unit in filter(
+            None, (load_unit(name, host.files, host.text, self.name) for name in instances or [stem])
+        ):
+            lines += [
+                f"{key}={one.value}"
+                for key, directives in unit.directives.items()
+                for one in directives
+                if one.path == path and key != "Documentation"
+            ]
+        return "\n".join(lines)
+
+    async def _follow(self, texts: Mapping[str, str]) -> None:
+        """Copy the files that some texts name. texts: by the path of their file."""
         named: set[str] = set()
         included: set[str] = set()
         commands = {posixpath.basename(path): path for path in self.facts.get("commands", "").split()}
-        for path in paths:
-            text, folder = uncommented(self.files[path]), posixpath.dirname(path)
+        for path, text in texts.items():
+            folder = posixpath.dirname(path)
             named.update(re.findall(r"(?<![\w/.})])(?:/[\w.@+-]+){2,}", text))
             named.update(commands[word] for word in re.findall(r"[\w.-]+", text) if word in commands)
             named.update(f"{folder}/{name}" for name in re.findall(r"\b[\w-]+\.(?:sh|py|env)\b", text))
@@ -155,15 +211,34 @@ class CollectedHost:
                 posixpath.join(folder, re.sub(r"[^/]*\*.*", "", one)) for one in _INCLUDE.findall(text)
             )
         if included := {path for path in included if posixpath.normpath(path).count("/") > 1} - self._asked:
-            named.update((await remote.ask(self.access, remote.LIST, included))["path"])
-        await self._copy(included | set(filter(_CONFIGURATION.fullmatch, named)))
-        await self._copy(named, remote.READ_SCRIPTS)
+            named.update((await ask(self.live.access, scripts.LIST, included))["path"])
+        configuration = {
+            one for one in named if _CONFIGURATION.fullmatch(one) and not one.startswith("/usr/share/")
+        }
+        await self._copy(included | configuration)
+        await self._copy(named, scripts.READ_SCRIPTS)
 
-    async def _read_services(self) -> None:
-        host = StackHost(self.name, [], files={p: HostFile(remote.encoded(t)) for p, t in self.files.items()})
-        supply_units(host)
-        services = [one for one in services_of(host) if one.program not in ("", "zookeeper")]
-        self._note_started_by_hand(host)
+    async def _read_services(self, startup: Startup, listed: Collection[str]) -> None:
+        services = [one for one in services_of(self._stack_host()) if one.program not in ("", "zookeeper")]
+        self._note_startup(startup)
+        await self._read_versions(services)
+        for service in services:
+            if service.program == "patroni" and service.config in self.files:
+                await self._read_patroni(service)
+        live = self.facts.get("live", "")
+        await self._follow({f"/{LIVE_SETTINGS}": live})
+        if any("pgbackrest" in uncommented(text) for text in (live, *self.files.values())):
+            await self._copy(_companions(["pgbackrest"], listed))
+        await self._follow_all()
+        if not any(one.program == "postgres" and one.config in self._in_data for one in services):
+            for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
+                text = self.files.pop(path, "")
+                if path.endswith(".auto.conf") and re.search(r"(?m)^(?!primary_)\w", text):
+                    self.lacking.append(f"the ALTER SYSTEM settings in {path}")
+
+    async def _read_versions(self, services: Sequence[HostService]) -> None:
+        """Take a running program's version from its process, because its package may have been upgraded since."""
+        running = {one.program: one.version for one in self.live.facts.processes if one.version}
         programs = {
             one.argv[0] if one.argv and one.argv[0].endswith(f"/{one.program}") else one.program
             for one in services
@@ -172,27 +247,19 @@ class CollectedHost:
         programs.update(
             f"{top}/postgres" for top in re.findall(r"/usr/(?:lib/postgresql/|pgsql-)\d+/bin", text)
         )
-        self.versions = (await remote.ask(self.access, remote.VERSIONS, sorted(programs)))["version"]
-        for service in services:
-            if service.program == "patroni":
-                await self._read_patroni(service)
-        if not any(one.program == "postgres" and one.config in self._in_data for one in services):
-            for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
-                text = self.files.pop(path, "")
-                if path.endswith(".auto.conf") and re.search(r"(?m)^(?!primary_)\w", text):
-                    self.lacking.append(f"the ALTER SYSTEM settings in {path}")
+        if others := sorted(one for one in programs if posixpath.basename(one) not in running):
+            found = (await ask(self.live.access, scripts.VERSIONS, others))["version"]
+            self.versions = {name: text for name, text in found.items() if re.search(r"\d\.\d", text)}
+        self.versions |= running
 
-    def _note_started_by_hand(self, host: StackHost) -> None:
-        """List the running services that are disabled, and that no enabled one starts."""
-        for name in self._disabled:
-            self.files[PRESET] = self.files[PRESET].replace(f"enable {name}.service\n", "")
-        host.files[PRESET] = HostFile(self.files[PRESET].encode())
-        at_boot = {one.unit.name for one in services_of(host)}
-        if names := [name for name in self._disabled if name not in at_boot]:
-            self.files[BY_HAND] = "".join(f"{name}\n" for name in names)
-            self.notes += [
-                f"{name} is running but not enabled, so a reboot does not start it" for name in names
-            ]
+    def _note_startup(self, startup: Startup) -> None:
+        """List the enabled services that were stopped, and the running ones that no enabled one starts."""
+        self.files[COLLECTED_PRESET] = "".join(f"enable {name}.service\n" for name in startup.enabled)
+        at_boot = {one.unit.name for one in services_of(self._stack_host())}
+        by_hand = [name for name in startup.by_hand if name not in at_boot]
+        for path, names in ((BY_HAND, by_hand), (STOPPED, startup.stopped)):
+            if names:
+                self.files[path] = "".join(f"{name}\n" for name in names)
 
     async def _read_patroni(self, service: HostService) -> None:
         settings = service.yaml().get("postgresql")
@@ -201,7 +268,7 @@ class CollectedHost:
             service.config,
             posixpath.dirname("".join(service.argv[:1])),
         ]
-        live = self.facts["live"] = (await remote.ask(self.access, remote.LIVE, places))["fact"].get(
+        live = self.facts["live"] = (await ask(self.live.access, scripts.LIVE, places))["fact"].get(
             "live", ""
         )
         if not live.strip():
@@ -210,3 +277,9 @@ class CollectedHost:
         usual = [f"{home}/pgpass" for home in self.facts.get("homes", "").split()]
         for path in (str(dig(settings, "pgpass")), *usual):  # Patroni writes it
             self.files.pop(path, None)
+            self._asked.add(path)
+
+
+def _companions(programs: Iterable[str], listed: Iterable[str]) -> set[str]:
+    patterns = [_COMPANIONS[name] for name in programs if name in _COMPANIONS]
+    return {path for path in listed if any(re.fullmatch(pattern, path) for pattern in patterns)}

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast.errors import ConfigError, OutlastError
+from outlast.errors import ConfigError
 from outlast.history._lab_differences import LabDifference, described
 from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts.model import FACTS_FILE, ClusterFacts, dump_facts
+from outlast.plugins._deployment.facts.observe import observe, survey_hosts, together
+from outlast.plugins._deployment.remote import encoded
 from outlast.plugins._stack.collect.addresses import hosts_file
 from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.collect.passwords import Passwords
-from outlast.plugins._stack.collect.remote import encoded
 from outlast.plugins._stack.directory import read_directory
 from outlast.plugins._stack.loose.saving import DIFFERENCES
 from outlast.plugins._stack.model import LIVE_SETTINGS
@@ -29,9 +30,9 @@ async def collect_hosts(
         raise ConfigError(f"{out} already exists", hint="name a new directory with --out")
     try:
         with tempfile.TemporaryDirectory(prefix=".collect-", dir=out.parent) as temporary:
-            hosts, staging = await _read(accesses), Path(temporary, "out")
+            (hosts, observed), staging = await _read(accesses), Path(temporary, "out")
             staging.mkdir(mode=0o700)
-            notes = await _write(hosts, staging)
+            notes = await _write(hosts, observed, staging)
             read_directory(str(staging))
             staging.rename(out)
     except OSError as error:
@@ -39,25 +40,28 @@ async def collect_hosts(
     return hosts, ["".join(filter(str.isprintable, note)) for note in notes]
 
 
-async def _read(accesses: Sequence[MachineAccess]) -> list[CollectedHost]:
-    hosts = [CollectedHost(access) for access in accesses]
-    try:
-        async with asyncio.TaskGroup() as group:
-            for host in hosts:
-                group.create_task(host.read())
-    except ExceptionGroup as errors:
-        raise next((one for one in errors.exceptions if isinstance(one, OutlastError)), errors) from None
-    seen: dict[str, CollectedHost] = {}
-    for host in hosts:
-        if (other := seen.setdefault(host.name, host)) is not host:
-            raise ConfigError(f"{other.access.via} and {host.access.via} are both named {host.name}")
+async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost], ClusterFacts]:
+    surveyed = await survey_hosts(accesses)
+    observed = await observe(surveyed)
+    hosts = [CollectedHost(one) for one in surveyed]
+    await together(host.read() for host in hosts)
     # A repmgr witness is a primary too, but no standby streams from it.
-    return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts))
+    return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
 
 
-async def _write(hosts: Sequence[CollectedHost], top: Path) -> list[str]:
+async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Path) -> list[str]:
     live = next((text for host in hosts if (text := host.facts.get("live", "").strip())), "")
-    passwords = Passwords([(LIVE_SETTINGS, live), *(file for host in hosts for file in host.files.items())])
+    functions = [host.auth_function for host in observed.hosts if host.auth_function]
+    passwords = Passwords(
+        [
+            (LIVE_SETTINGS, live),
+            *(file for host in hosts for file in host.files.items()),
+            *(("auth_query.sql", one.definition) for one in functions),
+        ]
+    )
+    for function in functions:
+        function.definition = passwords.replaced("auth_query.sql", function.definition)
+    (top / FACTS_FILE).write_bytes(dump_facts(observed))
     for host in hosts:
         host.files = {path: passwords.replaced(path, text) for path, text in host.files.items()}
         for path, text in host.files.items():

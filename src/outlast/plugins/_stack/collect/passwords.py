@@ -19,7 +19,7 @@ from ruamel.yaml.error import YAMLError
 from ruamel.yaml.tokens import AliasToken, AnchorToken, ScalarToken, TagToken, ValueToken
 
 from outlast._secrets import _SECRET_SHAPE, _SECRET_VALUE, HIDDEN, redacted_value
-from outlast.plugins._stack.collect.remote import encoded
+from outlast.plugins._deployment.remote import encoded
 
 _FORMATS: Final = (
     (r"pgpass", r"^(?:(?:\\.|[^:\\\n])*:){4}(?P<secret>[^\r\n]+)"),

@@ -10,9 +10,11 @@ from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
-UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/lib/systemd/system")
+UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
 BY_HAND: Final = "/etc/outlast/started-by-hand"
 """Lists the services that run, but that a reboot does not start."""
+STOPPED: Final = "/etc/outlast/stopped"
+"""Lists the services that a reboot starts, but that do not run now."""
 _QUOTED: Final = r"""(?s:'([^']*)'|"((?:[^"\\]|\\.)*)")"""
 _VARIABLE: Final = rf"(?ms)^[ \t]*(\w+)[ \t]*=[ \t]*((?:{_QUOTED}[ \t]*)*)((?:[^\\\n]|\\.)*)"
 """An assignment in an EnvironmentFile. Unlike in a shell, quotes count only at the start of the value."""

@@ -9,8 +9,9 @@ from ipaddress import IPv4Interface
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._stack.first_boot import supply_first_boots
-from outlast.plugins._stack.gaps import ADDRESS, code_of
+from outlast.plugins._stack.gaps import ADDRESS
 from outlast.plugins._stack.loose.containers import place_containers
 from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile, gather, kinds_in
 from outlast.plugins._stack.loose.patroni import place_patroni

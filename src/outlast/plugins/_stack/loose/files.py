@@ -14,11 +14,12 @@ from typing import Any, Final
 from outlast.config.formats.templates import placeholder_in, unfilled
 from outlast.config.importers.base import merged
 from outlast.config.importers.registry import importer_of
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._deployment.settings import with_variables
 from outlast.plugins._stack.directory import BYTES_MAX, read_file
-from outlast.plugins._stack.gaps import code_of
 from outlast.plugins._stack.guest.units import Unit
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
-from outlast.plugins._stack.services import HostService, services_of, with_variables
+from outlast.plugins._stack.services import HostService, services_of
 from outlast.plugins.postgres.importers._other_files import _OWN_FILE, _files_below, is_document
 from outlast.sdk import ConfigError, Source
 

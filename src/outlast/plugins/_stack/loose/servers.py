@@ -6,8 +6,8 @@ import re
 from pathlib import Path
 from shlex import join
 
+from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._stack.first_boot import repmgr_login
-from outlast.plugins._stack.gaps import code_of
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends, numbered
 from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, remote, swapped

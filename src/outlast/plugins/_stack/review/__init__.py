@@ -15,6 +15,7 @@ from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.facts import MANAGERS
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.observed import review_facts
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.review.files import content_of, read_files, text_of
 from outlast.plugins._stack.review.hosts import check_host, compare_copies
@@ -110,4 +111,5 @@ def _review(paths: Sequence[str]) -> FileReview:
         for host in stack.hosts if has_hosts(paths[0]) else ():
             check_host(review, host)
         compare_copies(review)
+        review.found |= dict.fromkeys(review_facts(stack))
     return review

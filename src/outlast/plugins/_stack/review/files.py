@@ -12,14 +12,16 @@ from typing import Final
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
 from outlast.config.formats.text import decode
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.directory import has_hosts, read_file
 from outlast.plugins._stack.facts import host_facts
-from outlast.plugins._stack.gaps import ADDRESS, code_of
+from outlast.plugins._stack.gaps import ADDRESS
 from outlast.plugins._stack.loose.files import LooseFile, _kind, _listed
 from outlast.plugins._stack.loose.patroni import _SEED
 from outlast.plugins._stack.loose.stores import _option
 from outlast.plugins._stack.model import Stack, StackHost
-from outlast.plugins._stack.services import HostService, _usual_config, dig, services_of
+from outlast.plugins._stack.services import HostService, _usual_config, services_of
 from outlast.plugins.postgres._review.model import YAML_KINDS, FileReview, FileSetting, FileSettings
 from outlast.sdk import ConfigError, Source
 

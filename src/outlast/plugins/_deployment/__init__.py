@@ -1,0 +1,1 @@
+"""What is known about a user's cluster, wherever it is tested."""

@@ -1,0 +1,105 @@
+"""Finds the commands that configuration files and shell scripts run."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from itertools import groupby, takewhile
+from typing import Final, NamedTuple
+
+_SETTING: Final = re.compile(
+    r"(?:(?:^\s*|[{,]\s*)((?:\w+_)?command|\w+_cmd|on_(?:start|stop|restart|reload|role_change)|pre_promote|before_stop"
+    r"|post_(?:init|bootstrap))\s*[:=]|^\s*(script|notify(?:_[a-z]+)?|external-check command)\s|^(Exec\w+)=[+!@:]*)"
+    r"""\s*(?:'((?:[^']|'')*)'|"((?:\\.|[^"\\])*)"|([^,}]*))"""
+)
+_BUILTINS: Final = re.compile(
+    r"alias|break|case|cd|command|continue|declare|done|esac|eval|exit|export|fi|for|function|getopts|hash|let|local"
+    r"|mapfile|popd|pushd|read(only|array)?|return|set|shift|shopt|source|trap|type(set)?|ulimit|umask|unset|wait"
+)
+_INTERPRETER: Final = r"(\S*/)?((ba)?sh|python3?)"
+_PREFIXES: Final = re.compile(
+    rf"if|then|elif|else|while|until|do|time|exec|nohup|[!{{]|(\S*/)?(sudo|env|timeout)|{_INTERPRETER}|\w+=.*|\d+s?|-\w"
+)
+_SEPARATORS: Final = (";", "&&", "||", "|", "&", "(")
+
+
+class CommandLine(NamedTuple):
+    """A shell command in a file. setting: the name of its setting, or "" in a script."""
+
+    line: int
+    setting: str
+    text: str
+
+
+class Invocation(NamedTuple):
+    """A program that a command names literally.
+
+    Attributes:
+        sudo_user: The user that sudo runs it as, or "" without sudo.
+        is_wrapped: Whether it is an argument of an interpreter, ``env`` or the like.
+    """
+
+    program: str
+    arguments: tuple[str, ...]
+    sudo_user: str
+    is_wrapped: bool
+
+
+def code_of(text: str) -> str:
+    """Return a text without its comments. Lines keep their numbers."""
+    return re.sub(r"(?m)^[ \t]*[#;!].*|[ \t]#.*|\r", "", text)
+
+
+def command_lines(text: str) -> Iterator[CommandLine]:
+    """Yield the shell commands in a script or a configuration file."""
+    code = code_of(text)
+    if text.startswith("#!"):
+        interpreter = text[2:].partition("\n")[0]
+        yield CommandLine(1, "", interpreter)
+        # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
+        data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
+        data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|^[^()\n]*\)"""
+        bare = re.sub(data, lambda one: "$_" + "\n$_ " * one[0].count("\n"), code)
+        if re.search(r"sh\b", interpreter):
+            yield from (
+                CommandLine(number, "", line) for number, line in enumerate(bare.split("\n"), start=1)
+            )
+        return
+    for number, line in enumerate(code.split("\n"), start=1):
+        if not line.lstrip().startswith("recovery_"):  # Pgpool-II looks for these in the data directory
+            for groups in _SETTING.findall(line):
+                yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
+
+
+def invocations(command: str) -> Iterator[Invocation]:
+    """Yield the programs that a shell command names literally."""
+    lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    try:
+        words = list(lexer)
+    except ValueError:
+        words = command.split()[:1]
+    for is_separator, group in groupby(words, lambda word: word in _SEPARATORS):
+        if not is_separator:
+            yield from _invoked(list(group))
+
+
+def _invoked(words: list[str]) -> Iterator[Invocation]:
+    sudo_user, is_wrapped = "", False
+    for index, (before, word) in enumerate(zip(["", *words], words, strict=False)):
+        if before == "-c" and " " in word:
+            for inner in invocations(word):
+                yield inner._replace(sudo_user=sudo_user, is_wrapped=True) if sudo_user else inner
+            return
+        if before in ("-u", "-m"):
+            sudo_user = word if sudo_user and before == "-u" else sudo_user
+        elif re.fullmatch(r"(\S*/)?sudo", word):
+            sudo_user, is_wrapped = "root", False
+        elif _PREFIXES.fullmatch(word):
+            is_wrapped |= bool(re.fullmatch(rf"{_INTERPRETER}|(\S*/)?(env|timeout|nohup)", word))
+        else:
+            if re.fullmatch(r"/[\w./+-]+|[A-Za-z][\w.+-]*", word) and not _BUILTINS.fullmatch(word):
+                arguments = takewhile(lambda one: not re.fullmatch(r"[<>&)]+", one), words[index + 1 :])
+                yield Invocation(word, tuple(arguments), sudo_user, is_wrapped)
+            return

@@ -1,0 +1,255 @@
+"""Finds the facts that would prevent a failover or lose commits. The texts are in rules.yaml."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.plugins._deployment.facts.model import ObservedHost, RoleSetting, ServerFact
+from outlast.plugins.postgres._review.model import shipped
+
+MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
+FREE_BYTES_MIN: Final = 64 << 20
+"""A promotion needs room for new WAL segments and a checkpoint."""
+RETAINED_BYTES_MAX: Final = 1 << 30
+REPLAY_LAG_MAX_S: Final = 30
+
+
+@dataclass(frozen=True, slots=True)
+class FactProblem:
+    """A rule that a host's facts break. words: fill the rule's texts."""
+
+    rule: str
+    host: str
+    words: Mapping[str, object] = field(default_factory=dict)
+
+    def _entry(self, key: str) -> Any:
+        return shipped(Path(__file__).with_name("rules.yaml"))[self.rule].get(key)
+
+    def text(self, key: str) -> str:
+        """Return its ``summary``, ``consequence`` or ``correction``."""
+        text = str(self._entry(key)).format(host=self.host, **self.words)
+        return "".join(filter(str.isprintable, text))
+
+    @property
+    def is_error(self) -> bool:
+        """Whether it prevents a failover or loses commits. Any other problem is a warning."""
+        return bool(self._entry("severity") == "error")
+
+    @property
+    def bars_promotion(self) -> bool:
+        """Whether it keeps its host from taking over."""
+        return bool(self._entry("bars_promotion"))
+
+
+def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
+    """Return what is wrong on some hosts, errors first."""
+    checks = (_services, _permissions, _watchdog, _connections, _manager, _server, _durability, _routes)
+    found = [problem for check in checks for host in hosts for problem in check(host, hosts)]
+    found += [*_candidates(hosts), *_virtual_addresses(hosts)]
+    return sorted(found, key=lambda one: not one.is_error)
+
+
+def _is_standby(host: ObservedHost) -> bool:
+    return host.server is not None and host.server.is_standby
+
+
+def _is_primary(host: ObservedHost) -> bool:
+    is_witness = host.manager is not None and host.manager.is_witness
+    return host.server is not None and not host.server.is_standby and not is_witness
+
+
+def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    """Debian enables every service that it installs, so an idle one is a problem only if the cluster needs it."""
+    manager = next((name for name in MANAGERS if any(one.runs(name) for one in hosts)), "")
+    if not manager and host.server and "repmgr" in host.server.settings.get("shared_preload_libraries", ""):
+        manager = "repmgrd"
+    idle = {
+        unit.program: unit
+        for unit in sorted(host.units, key=lambda one: one.state in ("stopped", "failed"))
+        if unit.program and unit.is_enabled and unit.state != "skipped" and not host.runs(unit.program)
+    }
+    for program, unit in idle.items():
+        is_stopped = unit.state != "exited"
+        if program == "postgres" and (manager == "patroni" or not is_stopped):
+            continue
+        words = {"unit": unit.name, "state": "failed" if unit.state == "failed" else "stopped"}
+        is_used_elsewhere = any(one.runs(program) for one in hosts)
+        is_needed_here = is_stopped or (program == manager and host.runs("postgres"))
+        if is_needed_here and (
+            is_used_elsewhere or program == manager or (program in MANAGERS and not manager)
+        ):
+            yield FactProblem("service-stopped", host.name, words)
+        elif is_stopped:
+            yield FactProblem("service-unused", host.name, words)
+    if (
+        manager in ("patroni", "repmgrd")
+        and manager not in idle
+        and host.runs("postgres")
+        and not host.runs(manager)
+    ):
+        yield FactProblem("manager-absent", host.name, {"program": manager})
+    if host.runs("patroni") and host.processes and not host.runs("postgres"):
+        yield FactProblem("server-stopped", host.name)
+    for process in (one for one in host.processes if one.program != "postgres"):
+        if not any(unit.program == process.program and unit.is_enabled for unit in host.units):
+            yield FactProblem("service-not-enabled", host.name, {"program": process.program})
+
+
+def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    for one in host.permissions:
+        if one.problem:
+            words = {key: getattr(one, key) for key in ("program", "user", "target", "needed_by", "problem")}
+            # A script may test whether a program exists before it calls that.
+            is_optional = one.needed_by.startswith("/") and one.problem == "it does not exist"
+            yield FactProblem(
+                "script-lacks-program" if is_optional else f"cannot-{one.use}", host.name, words
+            )
+
+
+def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    watchdog = host.watchdog
+    if watchdog and watchdog.mode == "required":
+        hiding = [one for one in host.units if one.program == "patroni" and one.state == "running"]
+        if watchdog.problem:
+            yield FactProblem(
+                "watchdog-unusable", host.name, {"device": watchdog.device, "problem": watchdog.problem}
+            )
+            return
+        for unit in (one for one in hiding if one.hides_watchdog):
+            yield FactProblem(
+                "watchdog-hidden", host.name, {"unit": unit.name, "directive": unit.hides_watchdog}
+            )
+    elif watchdog and watchdog.mode == "automatic" and watchdog.exists and watchdog.problem:
+        yield FactProblem(
+            "watchdog-unused", host.name, {"device": watchdog.device, "problem": watchdog.problem}
+        )
+    if host.manager and host.manager.watchdog_failed:
+        yield FactProblem("watchdog-failed", host.name)
+
+
+def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    dialled = {port for process in host.processes for port in process.dialled_ports}
+    for one in host.connections:
+        is_between_peers = one.program in ("postgres", "patroni") and host.runs(one.program)
+        if one.result != "open" and (is_between_peers or one.port in dialled):
+            words: dict[str, object] = {"other": one.host, "port": one.port, "program": one.program}
+            words["result"] = "was refused" if one.result == "refused" else one.result
+            yield FactProblem("port-blocked", host.name, words)
+    for login in host.logins:
+        if login.error:
+            words = {"other": login.host, "role": login.role, "purpose": login.purpose, "error": login.error}
+            yield FactProblem(
+                "rewind-refused" if login.purpose == "rewind" else "login-refused", host.name, words
+            )
+    quorum = host.quorum
+    if quorum and quorum.reachable < quorum.members and quorum.reachable - 1 <= quorum.members // 2:
+        counts = {"reachable": quorum.reachable, "members": quorum.members}
+        yield FactProblem("dcs-members-down", host.name, counts)
+
+
+def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    if (manager := host.manager) is None:
+        return
+    if manager.is_paused and (manager.name == "repmgr" or _is_primary(host)):
+        command = "patronictl resume" if manager.name == "patroni" else "repmgr service unpause"
+        yield FactProblem("manager-paused", host.name, {"manager": manager.name, "command": command})
+    if manager.dcs_silent_s is not None:
+        yield FactProblem("dcs-unreachable", host.name, {"seconds": manager.dcs_silent_s})
+    if manager.lacks_sync_standby and _is_primary(host):
+        yield FactProblem("no-sync-standby", host.name)
+
+
+def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    if (server := host.server) is None:
+        return
+    if server.is_standby and not server.is_receiving:
+        yield FactProblem("standby-not-streaming", host.name)
+    if server.is_replay_paused:
+        yield FactProblem("replay-paused", host.name)
+    if server.free_bytes is not None and server.free_bytes < FREE_BYTES_MIN:
+        yield FactProblem("disk-full", host.name, {"megabytes": server.free_bytes >> 20})
+    if server.pending_restart:
+        yield FactProblem("pending-restart", host.name, {"names": ", ".join(server.pending_restart)})
+    if _is_primary(host):
+        first = next(
+            one
+            for one in hosts
+            if one.server and _is_primary(one) and one.server.system_identifier == server.system_identifier
+        )
+        if first is not host:
+            yield FactProblem("two-primaries", host.name, {"other": first.name})
+        yield from _primary(host, server)
+
+
+def _primary(host: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
+    if server.archiver.is_failing:
+        yield FactProblem("archiver-failing", host.name, {"segments": server.archiver.waiting_segments})
+    for slot in server.slots:
+        if slot.is_lost:
+            yield FactProblem("slot-lost", host.name, {"slot": slot.name})
+        elif not slot.is_active and slot.retained_bytes > RETAINED_BYTES_MAX:
+            yield FactProblem(
+                "slot-retains-wal", host.name, {"slot": slot.name, "megabytes": slot.retained_bytes >> 20}
+            )
+    for standby in server.standbys:
+        if standby.replay_lag_s > REPLAY_LAG_MAX_S:
+            yield FactProblem(
+                "replay-lag", host.name, {"other": standby.name, "seconds": round(standby.replay_lag_s)}
+            )
+    limit = host.manager.maximum_lag_bytes if host.manager else None
+    lag = min((one.flush_lag_bytes for one in server.standbys), default=0)
+    # Patroni compares a standby with the position that the leader published up to one loop earlier.
+    if limit is not None and lag > limit + 10 * server.wal_bytes_per_s:
+        yield FactProblem("standbys-too-far-behind", host.name, {"kilobytes": lag >> 10})
+
+
+def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
+    """Return whether a value of synchronous_commit promises less than the cluster's replication mode."""
+    return value.lower() in ("off", "false", "no", "0") or (is_synchronous and value.lower() == "local")
+
+
+def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    if (server := host.server) is None or (host.manager and host.manager.is_witness):
+        return
+    is_synchronous = any(one.server.settings.get("synchronous_standby_names") for one in hosts if one.server)
+    for name, value in server.settings.items():
+        is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)
+        if is_weak or (name, value) == ("fsync", "off"):
+            yield FactProblem("running-not-durable", host.name, {"name": name, "value": value})
+    for one in server.role_settings if _is_primary(host) else ():
+        if one.name == "synchronous_commit" and weakens_commits(one.value, is_synchronous=is_synchronous):
+            yield FactProblem("role-not-durable", host.name, _described(one))
+
+
+def _described(setting: RoleSetting) -> dict[str, str]:
+    role, database = ('"' + name.replace('"', '""') + '"' for name in (setting.role, setting.database))
+    owner, scope = (f"the role {role}", f"ROLE {role}") if setting.role else ("every role", "ROLE ALL")
+    if setting.database:
+        owner, scope = f"{owner} in the database {database}", f"{scope} IN DATABASE {database}"
+    return {"owner": owner, "scope": scope, "value": setting.value}
+
+
+def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    for one in host.disabled_routes:
+        yield FactProblem(f"{one.program}-route-disabled", host.name, {"name": one.name, "state": one.state})
+
+
+def _candidates(hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    barred = {one.name: one.manager.barred_by if one.manager else "" for one in hosts if _is_standby(one)}
+    if all(barred.values()):
+        yield from (FactProblem("standby-barred", name, {"reason": why}) for name, why in barred.items())
+
+
+def _virtual_addresses(hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    configured = {address: host.name for host in reversed(hosts) for address in host.virtual_addresses}
+    for address, first in configured.items():
+        holders = [
+            host.name for host in hosts if any(one.startswith(f"{address}/") for one in host.addresses)
+        ]
+        if not holders:
+            yield FactProblem("virtual-address-absent", first, {"address": address})
+        for name in holders[1:]:
+            yield FactProblem("virtual-address-twice", name, {"address": address, "other": holders[0]})

@@ -1,0 +1,182 @@
+"""Asks Patroni, repmgr and etcd for their own status."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
+
+from outlast.plugins._deployment.facts.clients import HTTP_GET, parsed, patroni_login, psql
+from outlast.plugins._deployment.facts.model import ManagerFact, QuorumFact
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.remote import printable
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins.postgres.importers.conf_file import connection_options
+
+_PATRONI: Final = r"""
+for page in patroni cluster config; do record page $page; get "$1/$page" "$2" "$3"; done
+record fact now; date +%s
+"""
+_ETCD: Final = r"""
+record page members; get "$1/v3/cluster/member/list" "$2" "$3" {}
+record page metrics; get "$1/metrics" "$2" "$3" | grep -E '^etcd_(network_active_peers|server_has_leader)'
+"""
+_REPMGR: Final = """
+SELECT json_build_object('is_paused', repmgr.repmgrd_is_paused(), 'nodes', json_agg(n)) FROM repmgr.nodes n
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class PeerLogin:
+    """A login that a manager makes to another node. options: libpq's, with any password."""
+
+    service: LiveService
+    purpose: Literal["replication", "rewind", "repmgr"]
+    options: Mapping[str, str]
+
+
+@dataclass(slots=True)
+class ManagerAnswer:
+    """What a manager tells beyond its fact. dynamic: Patroni's settings in the DCS."""
+
+    logins: list[PeerLogin] = field(default_factory=list)
+    dynamic: Mapping[str, Any] = field(default_factory=dict)
+
+
+def _is_on(value: object) -> bool:
+    return str(value).lower() in ("true", "on", "yes", "1")
+
+
+def _integer(value: object, default: int) -> int:
+    return int(str(value)) if re.fullmatch(r"-?\d{1,18}", str(value)) else default
+
+
+def _local_url(scheme: str, listen: str) -> str:
+    host, _, port = listen.rpartition(":")
+    return f"{scheme}://{'127.0.0.1' if host in ('', '*', '0.0.0.0', '[::]', '::') else host}:{port}"
+
+
+async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer:
+    """Record what Patroni's REST API reports about this node."""
+    api, subject = patroni.document.get("restapi"), "Patroni's own status"
+    url = _local_url("https" if dig(api, "certfile") else "http", str(dig(api, "listen") or ":8008"))
+    client = patroni.document["ctl"] if dig(patroni.document, "ctl", "certfile") else api
+    keys = [str(dig(client, key) or "") for key in ("certfile", "keyfile")]
+    if (records := await patroni.ask(subject, HTTP_GET + _PATRONI, [url, *keys])) is None:
+        return ManagerAnswer()
+    status, cluster, dynamic = (
+        parsed(records["page"].get(page)) for page in ("patroni", "cluster", "config")
+    )
+    if not dig(status, "patroni", "version"):
+        host.facts.unobserved.append(subject)
+        return ManagerAnswer()
+    dynamic = dynamic if isinstance(dynamic, dict) else {}
+    members = [one for one in dig(cluster, "members") or () if isinstance(one, dict)]
+    version = printable(str(status["patroni"]["version"]))
+    patroni.fact.version = f"patroni {version}"
+    mode = dynamic.get("synchronous_mode")
+    is_synchronous = _is_on(mode) or (mode == "quorum" and not re.match(r"[123]\.", version))
+    now = _integer(records["fact"].get("now", "").strip(), 0)
+    silent_s = now - _integer(status.get("dcs_last_seen"), now)
+    host.facts.manager = ManagerFact(
+        "patroni",
+        is_paused=status.get("pause") is True,
+        barred_by=_barring_tag(status.get("tags")),
+        watchdog_failed=status.get("watchdog_failed") is True,
+        dcs_silent_s=silent_s if silent_s > _integer(dynamic.get("ttl"), 30) else None,
+        lacks_sync_standby=is_synchronous
+        and len(members) > 1
+        and not any(
+            one.get("role") in ("sync_standby", "quorum_standby", "standby_leader") for one in members
+        ),
+        maximum_lag_bytes=_integer(dynamic.get("maximum_lag_on_failover"), 1 << 20),
+    )
+    return ManagerAnswer(_patroni_logins(patroni, members, dynamic), dynamic)
+
+
+def _barring_tag(tags: object) -> str:
+    if dig(tags, "nofailover"):
+        return "its tag nofailover"
+    return "its tag failover_priority" if _integer(dig(tags, "failover_priority"), 1) <= 0 else ""
+
+
+def _patroni_logins(
+    patroni: LiveService, members: list[dict[str, Any]], dynamic: Mapping[str, Any]
+) -> list[PeerLogin]:
+    stated = (dig(one, "postgresql", "use_pg_rewind") for one in (patroni.document, dynamic))
+    uses_rewind = _is_on(next((one for one in stated if one is not None), False))
+    rewind = patroni_login(patroni, "rewind") or patroni_login(patroni, "superuser")
+    logins = []
+    for member in members:
+        if member.get("host") and member.get("state") in ("running", "streaming"):
+            place = {"host": str(member["host"]), "port": str(member.get("port", 5432))}
+            replication = patroni_login(patroni, "replication") | {"replication": "true"}
+            logins.append(PeerLogin(patroni, "replication", place | replication))
+            if uses_rewind:
+                logins.append(PeerLogin(patroni, "rewind", place | rewind | {"dbname": "postgres"}))
+    return logins
+
+
+async def observe_repmgr(host: LiveHost, repmgrd: LiveService) -> ManagerAnswer:
+    """Record what repmgr's tables and shared memory hold about this node."""
+    subject = "repmgr's own status"
+    own = connection_options(repmgrd.settings.get("conninfo", "").replace("''", "'"))
+    if (
+        records := await repmgrd.ask(subject, f'record fact status; {psql(host, own)} -c "$1"', [_REPMGR])
+    ) is None:
+        return ManagerAnswer()
+    status = parsed(records["fact"].get("status"))
+    nodes = [one for one in dig(status, "nodes") or () if isinstance(one, dict)]
+    node = next((one for one in nodes if str(one.get("node_id")) == repmgrd.settings.get("node_id")), None)
+    if node is None:
+        host.facts.unobserved.append(subject)
+        return ManagerAnswer()
+    barred_by = "its priority 0" if node.get("priority") == 0 else ""
+    barred_by = "its inactive record in repmgr.nodes" if node.get("active") is False else barred_by
+    is_witness = node.get("type") == "witness"
+    host.facts.manager = ManagerFact("repmgr", status.get("is_paused") is True, is_witness, barred_by)
+    passfile = {"passfile": repmgrd.settings["passfile"]} if repmgrd.settings.get("passfile") else {}
+    logins = []
+    for other in (one for one in nodes if one.get("active")):
+        options = passfile | connection_options(str(other.get("conninfo")))
+        logins.append(PeerLogin(repmgrd, "repmgr", options))
+        if not is_witness and other.get("type") != "witness":
+            role = str(node.get("repluser") or options.get("user", ""))
+            replication = {"user": role, "dbname": "replication", "replication": "true"}
+            if role == options.get("user") or "password" not in options:
+                logins.append(PeerLogin(repmgrd, "replication", options | replication))
+    return ManagerAnswer(logins)
+
+
+def etcd_option(etcd: LiveService, name: str) -> str:
+    """Return an option from etcd's file, arguments or variables."""
+    stated = re.search(rf"--{name}[= ](\S+)", " ".join(etcd.argv))
+    stated = re.search(rf"""(?m)^{name}:\s*['"]?([^\s'"]+)""", etcd.text) or stated
+    return stated[1] if stated else etcd.variables.get(f"ETCD_{name.upper().replace('-', '_')}", "")
+
+
+async def observe_etcd(host: LiveHost, etcd: LiveService) -> None:
+    """Record how many voting members etcd has, and how many of them this one reaches."""
+    subject = "etcd's members"
+    scheme, _, listen = (
+        (etcd_option(etcd, "listen-client-urls") or "http://:2379").split(",")[0].partition("://")
+    )
+    keys = [etcd_option(etcd, name) for name in ("cert-file", "key-file")]
+    if (records := await etcd.ask(subject, HTTP_GET + _ETCD, [_local_url(scheme, listen), *keys])) is None:
+        return
+    members, metrics = (
+        dig(parsed(records["page"].get("members")), "members"),
+        records["page"].get("metrics", ""),
+    )
+    if not isinstance(members, list) or "etcd_server_has_leader" not in metrics:
+        host.facts.unobserved.append(subject)
+        return
+    learners = {f"{_integer_id(one):x}" for one in members if dig(one, "isLearner")}
+    peers = set(re.findall(r'(?m)Remote="(\w+)"\} 1$', metrics)) - learners
+    host.facts.quorum = QuorumFact(len(members) - len(learners), len(peers) + 1)
+
+
+def _integer_id(member: object) -> int:
+    text = str(dig(member, "ID"))
+    return int(text) if re.fullmatch(r"\d{1,20}", text) else 0

@@ -1,0 +1,300 @@
+"""What was observed on a cluster's hosts, and its file format. No fact holds a password."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Final, Literal
+
+from pydantic import TypeAdapter, ValidationError
+
+from outlast.errors import ConfigError
+
+FACTS_FILE: Final = "facts.json"
+VERSION: Final = 1
+
+UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
+"""``exited``: systemd calls the unit active, but it has no process. ``skipped``: its condition is not met."""
+
+
+@dataclass(slots=True)
+class UnitFact:
+    """A systemd service.
+
+    Attributes:
+        name: Without ``.service``.
+        program: Such as ``patroni``, or "" if it is not known.
+        files: Its unit file and drop-ins.
+        hides_watchdog: The directive that keeps the service from the watchdog device, or "".
+    """
+
+    name: str
+    program: str
+    state: UnitState
+    is_enabled: bool
+    files: list[str] = field(default_factory=list)
+    hides_watchdog: str = ""
+
+
+@dataclass(slots=True)
+class ListenerFact:
+    """A TCP port that other hosts can use. address: "" for all of the host's addresses."""
+
+    address: str
+    port: int
+
+
+@dataclass(slots=True)
+class ProcessFact:
+    """The main process of one of the cluster's programs.
+
+    Attributes:
+        unit: "" if no service started it.
+        files: The configuration files that it reads.
+        version: What the running program reports, or "".
+        dialled_ports: The ports on other hosts that its configuration names.
+    """
+
+    program: str
+    user: str
+    unit: str
+    files: list[str] = field(default_factory=list)
+    version: str = ""
+    listeners: list[ListenerFact] = field(default_factory=list)
+    dialled_ports: list[int] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class PermissionFact:
+    """Whether a service can use something.
+
+    Attributes:
+        target: A path, or the program that sudo is to run.
+        needed_by: The setting or the script that names it.
+        problem: Why the service cannot use it, or "" if it can.
+    """
+
+    program: str
+    user: str
+    use: Literal["run", "read", "write", "sudo", "ssh", "certificate"]
+    target: str
+    needed_by: str
+    problem: str = ""
+
+
+@dataclass(slots=True)
+class WatchdogFact:
+    """Patroni's watchdog. problem: why Patroni cannot open it, or "". is_armed: Patroni holds it open."""
+
+    mode: Literal["off", "automatic", "required"]
+    device: str
+    exists: bool
+    problem: str = ""
+    is_armed: bool = False
+
+
+@dataclass(slots=True)
+class ConnectionFact:
+    """An attempt to connect to a port of another host."""
+
+    host: str
+    port: int
+    program: str
+    result: Literal["open", "refused", "timed out"]
+
+
+@dataclass(slots=True)
+class LoginFact:
+    """An attempt to log in to another node as the manager would. error: "" if it worked."""
+
+    host: str
+    purpose: Literal["replication", "rewind", "repmgr"]
+    role: str
+    error: str = ""
+
+
+@dataclass(slots=True)
+class RoleSetting:
+    """A setting of ALTER ROLE or ALTER DATABASE. An empty role or database stands for all."""
+
+    role: str
+    database: str
+    name: str
+    value: str
+
+
+@dataclass(slots=True)
+class SlotFact:
+    """A replication slot."""
+
+    name: str
+    is_active: bool
+    is_lost: bool
+    retained_bytes: int
+
+
+@dataclass(slots=True)
+class StandbyFact:
+    """A row of pg_stat_replication."""
+
+    name: str
+    state: str
+    sync_state: str
+    flush_lag_bytes: int
+    replay_lag_s: float
+
+
+@dataclass(slots=True)
+class ArchiverFact:
+    """The WAL archiver. is_failing: its last attempt failed, and that segment still waits."""
+
+    is_failing: bool
+    waiting_segments: int
+
+
+@dataclass(slots=True)
+class ServerFact:
+    """A running PostgreSQL.
+
+    Attributes:
+        settings: The running values of the parameters that decide durability.
+        application_roles: The roles other than superusers that have sessions, the busiest first.
+        is_receiving: Whether a standby streams from its upstream.
+        free_bytes: For the data directory or the WAL, whichever has less.
+    """
+
+    system_identifier: str
+    is_standby: bool
+    settings: dict[str, str]
+    role_settings: list[RoleSetting]
+    application_roles: list[str]
+    pending_restart: list[str]
+    archiver: ArchiverFact
+    slots: list[SlotFact]
+    standbys: list[StandbyFact]
+    wal_bytes_per_s: int
+    is_receiving: bool
+    is_replay_paused: bool
+    free_bytes: int | None = None
+
+
+@dataclass(slots=True)
+class AuthFunction:
+    """The function that PgBouncer's ``auth_query`` calls, with its CREATE statement."""
+
+    schema: str
+    name: str
+    definition: str
+
+
+@dataclass(slots=True)
+class ManagerFact:
+    """What Patroni or repmgr reports about one node.
+
+    Attributes:
+        barred_by: Why the node is never promoted, such as its tag, or "".
+        dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
+        lacks_sync_standby: Patroni is in synchronous mode, and the DCS names no synchronous standby.
+    """
+
+    name: Literal["patroni", "repmgr"]
+    is_paused: bool = False
+    is_witness: bool = False
+    barred_by: str = ""
+    watchdog_failed: bool = False
+    dcs_silent_s: int | None = None
+    lacks_sync_standby: bool = False
+    maximum_lag_bytes: int | None = None
+
+
+@dataclass(slots=True)
+class QuorumFact:
+    """The voting members of etcd, and how many of them one member reaches, including itself."""
+
+    members: int
+    reachable: int
+
+
+@dataclass(slots=True)
+class DisabledRoute:
+    """A server or a database that a running proxy has taken out of use. state: in the proxy's own words."""
+
+    program: str
+    name: str
+    state: str
+
+
+@dataclass(slots=True)
+class ObservedHost:
+    """One host.
+
+    Attributes:
+        addresses: Its IPv4 addresses, each with its prefix.
+        virtual_addresses: Those that its keepalived may hold.
+        unobserved: What could not be observed.
+    """
+
+    name: str
+    addresses: list[str] = field(default_factory=list)
+    virtual_addresses: list[str] = field(default_factory=list)
+    units: list[UnitFact] = field(default_factory=list)
+    processes: list[ProcessFact] = field(default_factory=list)
+    permissions: list[PermissionFact] = field(default_factory=list)
+    watchdog: WatchdogFact | None = None
+    connections: list[ConnectionFact] = field(default_factory=list)
+    logins: list[LoginFact] = field(default_factory=list)
+    server: ServerFact | None = None
+    auth_function: AuthFunction | None = None
+    manager: ManagerFact | None = None
+    quorum: QuorumFact | None = None
+    disabled_routes: list[DisabledRoute] = field(default_factory=list)
+    unobserved: list[str] = field(default_factory=list)
+
+    def runs(self, *programs: str) -> bool:
+        """Return whether one of some programs was running."""
+        return any(one.program in programs for one in self.processes) or any(
+            one.program in programs and one.state == "running" for one in self.units
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class ClusterFacts:
+    """The content of ``facts.json``. observed_at: in ISO 8601."""
+
+    format: Literal["outlast-facts"] = "outlast-facts"
+    version: int = VERSION
+    observed_at: str
+    hosts: list[ObservedHost]
+
+    def host(self, name: str) -> ObservedHost | None:
+        """Return a host's facts, or None if it was not observed."""
+        return next((one for one in self.hosts if one.name == name), None)
+
+
+@dataclass(slots=True)
+class _Header:
+    version: int = VERSION
+
+
+def dump_facts(facts: ClusterFacts) -> bytes:
+    """Return the content of the file."""
+    return TypeAdapter(ClusterFacts).dump_json(facts, indent=2) + b"\n"
+
+
+def load_facts(text: str, file: str) -> ClusterFacts:
+    """Parse the file. Raises ConfigError."""
+    try:
+        if (version := TypeAdapter(_Header).validate_json(text).version) > VERSION:
+            raise ConfigError(
+                f"this file has format version {version}, and this Outlast reads version {VERSION}",
+                file=file,
+                hint="upgrade Outlast",
+            )
+        return TypeAdapter(ClusterFacts).validate_json(text)
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise ConfigError(
+            first["msg"],
+            file=file,
+            key=".".join(map(str, first["loc"])) or None,
+            hint="run outlast collect again, or delete this file to test the copied files alone",
+        ) from None

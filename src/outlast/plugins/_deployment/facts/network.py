@@ -1,0 +1,140 @@
+"""Tries the connections between the named hosts: the cluster's ports, and the manager's logins."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import IPv4Interface
+from typing import Any, Final
+
+from outlast._secrets import redacted
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._deployment.facts.clients import psql
+from outlast.plugins._deployment.facts.managers import PeerLogin, etcd_option
+from outlast.plugins._deployment.facts.model import ConnectionFact, ListenerFact, LoginFact
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.remote import ask, printable
+
+_CONNECT: Final = r"""
+command -v bash >/dev/null && command -v timeout >/dev/null || { record fact unable; set --; }
+record fact results
+for place; do
+  { timeout 3 bash -c 'exec 3<>"/dev/tcp/$0"' "$place"; echo "$place $?"; } &
+done
+wait
+"""
+_RESOLVE: Final = (
+    'for name; do record address "$name"; timeout 5 getent ahostsv4 "$name" | sed "s/ .*//;q"; done'
+)
+_DIALLED: Final = {
+    "haproxy": r"(?m)^\s*(?:default-)?server\s.*",
+    "pgpool": r"(?m)^\s*(?:backend|wd)_port\d*\s*=.*",
+    "zookeeper": r"(?m)^\s*server\.\d+\s*=.*",
+}
+_RESULTS: Final[Mapping[str, Any]] = {"0": "open", "124": "timed out"}
+
+
+def dialled_ports(service: LiveService) -> list[int]:
+    """Return the ports that a service's configuration names on other hosts."""
+    match service.fact.program:
+        case "patroni":
+            sections = (service.document.get(key) for key in ("etcd", "etcd3", "zookeeper", "raft"))
+            text = str([one for one in sections if one])
+            text += ":2379" * bool({"etcd", "etcd3"} & service.document.keys())
+        case "etcd":
+            text = etcd_option(service, "initial-cluster") or ":2380"
+        case "consul":
+            text = ":8300"
+        case program if program in _DIALLED:
+            text = " ".join(re.findall(_DIALLED[program], code_of(service.text)))
+        case _:
+            text = ""
+    return sorted({int(port) for port in re.findall(r"(?::|\bport |= *'?)(\d{2,5})\b(?!\.)", text)})
+
+
+def _addresses(source: LiveHost, target: LiveHost, listener: ListenerFact) -> list[str]:
+    """Return the addresses of the target at which the source may find a listener."""
+    ours = [IPv4Interface(one) for one in source.facts.addresses]
+    theirs = [
+        one.ip for one in map(IPv4Interface, target.facts.addresses) if all(one.ip != own.ip for own in ours)
+    ]
+    if listener.address:
+        return [listener.address] if listener.address in map(str, theirs) else []
+    near = [one for one in theirs if any(one in own.network for own in ours)]
+    return list(map(str, near or theirs[:1]))
+
+
+async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
+    """Record which of the other hosts' ports a host reaches. One that is open on any address counts as open."""
+    places: dict[tuple[str, int, str], list[str]] = {}
+    for target in (one for one in hosts if one is not source):
+        for process in target.facts.processes:
+            for listener in process.listeners:
+                for address in _addresses(source, target, listener):
+                    key = (target.facts.name, listener.port, process.program)
+                    places.setdefault(key, []).append(f"{address}/{listener.port}")
+    if not places:
+        return
+    found = (await ask(source.access, _CONNECT, sorted({one for some in places.values() for one in some})))[
+        "fact"
+    ]
+    if "unable" in found:
+        source.facts.unobserved.append("the ports that it reaches")
+        return
+    statuses = dict(re.findall(r"(\S+) (\d+)", found.get("results", "")))
+    for key, some in places.items():
+        best = min((statuses.get(one, "1") for one in some), key=int)
+        source.facts.connections.append(ConnectionFact(*key, _RESULTS.get(best, "refused")))
+
+
+async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost]) -> None:
+    """Log in to the other named hosts as the manager would. A node that was not named is never contacted."""
+    if not logins:
+        return
+    names = sorted(
+        {one.options.get("host", "") for one in logins if one.options.get("host", "")[:1].isalnum()}
+    )
+    resolved = (await ask(source.access, _RESOLVE, names))["address"]
+    tried = list(_reachable(source, logins, hosts, resolved))
+    script = "".join(
+        f"record error {index}; {psql(source, login.options, read_only=login.purpose != 'replication')}"
+        f" -c {'IDENTIFY_SYSTEM' if login.purpose == 'replication' else 'SELECT'} 2>&1 >/dev/null"
+        " && record worked " + f"{index}\n"
+        for index, (_, login) in enumerate(tried)
+    )
+    if not tried or (records := await logins[0].service.ask("the logins to the other nodes", script)) is None:
+        return
+    for index, (target, login) in enumerate(tried):
+        error = (
+            "" if str(index) in records["worked"] else _reason(records["error"].get(str(index), ""), login)
+        )
+        source.facts.logins.append(
+            LoginFact(target, login.purpose, printable(login.options.get("user", "")), error)
+        )
+
+
+def _reachable(
+    source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost], resolved: Mapping[str, str]
+) -> Iterator[tuple[str, PeerLogin]]:
+    """Yield the logins that are worth trying, each with the name of its host."""
+    owners = {one.partition("/")[0]: host for host in hosts for one in host.facts.addresses}
+    blocked = {(one.host, str(one.port)) for one in source.facts.connections if one.result != "open"}
+    for login in logins:
+        name = login.options.get("host", "")
+        address = login.options.get("hostaddr") or resolved.get(name, "").strip()
+        if (target := owners.get(address)) is None:
+            if not address and name in resolved:
+                role = printable(login.options.get("user", ""))
+                source.facts.logins.append(
+                    LoginFact(printable(name), login.purpose, role, "its name does not resolve")
+                )
+            elif address and not address.startswith("127."):
+                source.facts.unobserved.append(f"the node {printable(name)}, which was not named")
+        elif target is not source and (target.facts.name, login.options.get("port", "5432")) not in blocked:
+            yield target.facts.name, login
+
+
+def _reason(output: str, login: PeerLogin) -> str:
+    first = re.sub(r"^psql: (error: )?(connection to server .*? failed: )?(FATAL: +)?", "", output.strip())
+    secrets = filter(None, [login.options.get("password")])
+    return printable(redacted(first.partition("\n")[0], secrets)) or "the login timed out"

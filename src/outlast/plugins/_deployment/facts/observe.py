@@ -1,0 +1,104 @@
+"""Observes a cluster's hosts: first each one by itself, and then the connections between them."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Iterable, Sequence
+from datetime import UTC, datetime
+from typing import Final, TypeVar
+
+from outlast.errors import ConfigError, OutlastError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts import managers, network, permissions, proxies
+from outlast.plugins._deployment.facts.model import ClusterFacts
+from outlast.plugins._deployment.facts.server import ServerSession, auth_function_name
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
+from outlast.plugins._deployment.remote import printable
+
+T = TypeVar("T")
+_STATUS: Final = {
+    "etcd": managers.observe_etcd,
+    "haproxy": proxies.observe_haproxy,
+    "pgbouncer": proxies.observe_pgbouncer,
+    "pgpool": proxies.observe_pgpool,
+}
+_VERSION: Final = 'record fact version; timeout 10 "$1" "$2" 2>&1 | sed q'
+
+
+async def together(jobs: Iterable[Awaitable[T]]) -> list[T]:
+    """Run some jobs at once. The first error ends the others, and is raised."""
+
+    async def run(job: Awaitable[T]) -> T:
+        return await job
+
+    try:
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(run(job)) for job in jobs]
+    except ExceptionGroup as errors:
+        raise next((one for one in errors.exceptions if isinstance(one, OutlastError)), errors) from None
+    return [task.result() for task in tasks]
+
+
+async def survey_hosts(accesses: Sequence[MachineAccess]) -> list[LiveHost]:
+    """Return the hosts with their units and processes. Raises HostError, or ConfigError if two are the same."""
+    hosts = await together(map(survey, accesses))
+    seen: dict[str, LiveHost] = {}
+    for host in hosts:
+        if (other := seen.setdefault(host.facts.name, host)) is not host:
+            raise ConfigError(f"{other.access.via} and {host.access.via} are both named {host.facts.name}")
+    return hosts
+
+
+async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
+    """Complete the facts of some surveyed hosts. Raises HostError if one stops answering."""
+    queries = (one.settings.get("pgbouncer.auth_query", "") for host in hosts for one in host.services)
+    function = next(filter(None, map(auth_function_name, queries)), None)
+    logins = await together(_observe_host(host, function) for host in hosts)
+    await together(network.observe_ports(host, hosts) for host in hosts)
+    for host, own in zip(hosts, logins, strict=True):  # in turn, because each login takes a WAL sender
+        await network.observe_logins(host, own, hosts)
+    for host in hosts:
+        host.facts.unobserved = list(dict.fromkeys(host.facts.unobserved))
+    now = datetime.now(UTC).isoformat(timespec="seconds")
+    return ClusterFacts(observed_at=now, hosts=[host.facts for host in hosts])
+
+
+async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -> list[managers.PeerLogin]:
+    if not host.services:
+        host.facts.unobserved.append("its running processes")
+    elif not host.is_root:
+        host.facts.unobserved.append("the processes of other users, which takes --sudo")
+    server_settings: dict[str, str] = {}
+    if postgres := host.service("postgres"):
+        session = ServerSession(host, postgres)
+        server_settings = await session.observe()
+        if auth_function and host.facts.server and not host.facts.server.is_standby:
+            await session.observe_auth_function(*auth_function)
+    answer = managers.ManagerAnswer()
+    if patroni := host.service("patroni"):
+        answer = await managers.observe_patroni(host, patroni)
+        await permissions.observe_watchdog(host, patroni)
+    elif repmgrd := host.service("repmgrd"):
+        answer = await managers.observe_repmgr(host, repmgrd)
+    for service in host.services:
+        program = service.fact.program
+        service.fact.dialled_ports = network.dialled_ports(service)
+        if service is not host.service(program):
+            host.facts.unobserved.append(f"a second {program}")
+            continue
+        await _observe_version(service)
+        await permissions.observe_permissions(host, service, server_settings, answer.dynamic)
+        if program in _STATUS:
+            await _STATUS[program](host, service)
+        elif program == "keepalived":
+            host.facts.virtual_addresses = proxies.virtual_addresses(service)
+    return answer.logins
+
+
+async def _observe_version(service: LiveService) -> None:
+    program = service.fact.program
+    if service.executable and not re.search(r"/(python|java)[^/]*$", service.executable):
+        flag = "-v" if program == "haproxy" else "--version"
+        if records := await service.ask(f"the version of {program}", _VERSION, [service.executable, flag]):
+            service.fact.version = printable(records["fact"].get("version", ""))

@@ -1,0 +1,262 @@
+"""Asks whether a service could use its scripts, keys, sudo commands and watchdog.
+
+The questions are put with ``test``, ``stat`` and ``sudo -l``, as the service's user and in its mount namespace.
+No script is run, and the watchdog is never opened, because that arms it.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from outlast.plugins._deployment.commands import Invocation, code_of, command_lines, invocations
+from outlast.plugins._deployment.facts.model import PermissionFact, WatchdogFact
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.facts.sudo import sudo_problems
+from outlast.plugins._deployment.remote import ask, printable
+from outlast.plugins._deployment.settings import dig
+
+SCRIPT_DEPTH_MAX: Final = 3
+_USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_CHECK: Final = r"""
+why() {
+  if [ -e "$1" ]; then stat -Lc 'its owner is %U:%G and its mode is %a' "$1"
+  else ls -dL "$1" 2>&1 | sed 's/.*: //; s/No such.*/it does not exist/; s/Permission.*/a directory above it is closed/'
+  fi
+}
+is_open_to() { [ "$(find -H "$1" -maxdepth 0 -perm "/$2")" ]; }
+check_read() { [ -r "$1" ] || why "$1"; }
+check_write() { if [ -e "$1" ]; then [ -w "$1" ] || why "$1"; else [ -w "${1%/*}" ] || why "${1%/*}"; fi; }
+check_device() { [ -w "$1" ] || why "$1"; }
+check_data() { [ -w "$1" ] && ! is_open_to "$1" 027 || why "$1"; }
+check_key() { [ -r "$1" ] && ! is_open_to "$1" 037 || why "$1"; }
+check_certificate() {
+  ending=$(openssl x509 -noout -enddate -checkend 0 -in "$1") || echo "$ending" | sed -n 's/^notAfter=/it expired on /p'
+}
+check_ssh() {
+  [ ! -e "$HOME/.ssh/config" ] || return
+  keys=$(grep -ls 'PRIVATE KEY' "$HOME"/.ssh/*) || { echo "$HOME/.ssh holds no private key that it can read"; return; }
+  for key in $keys; do is_open_to "$key" 077 || return; done
+  echo "ssh ignores $key, because $(why "$key")"
+}
+check_script() { check_read "$1"; }
+check_run() {
+  if [ "${1#/}" = "$1" ]; then
+    [ "$(PATH=$service_path; command -v "$1")" ] || echo "it is not on the service's PATH"
+    return
+  fi
+  [ -f "$1" ] && [ -x "$1" ] || { why "$1"; return; }
+  [ -r "$1" ] || { why "$1"; return; }
+  interpreter=$(head -c 200 "$1" | sed -n '1s/^#! *\([^ ]*\).*/\1/p')
+  [ -z "$interpreter" ] || [ -x "$interpreter" ] || echo "its first line names no program, or has a Windows line end"
+}
+check_secure() {
+  check_run "$1"
+  part=$(realpath "$1")
+  while [ "$part" ]; do
+    find "$part" -maxdepth 0 ! -perm -1000 \( ! -user root -o -perm -020 ! -group root -o -perm -002 \) \
+      -printf 'enable_script_security rejects it, because other users than root can write to %p\n'
+    part=${part%/*}
+  done
+}
+service_path=$1; shift
+for question; do
+  target=${question#*:}
+  record problem "$question"; "check_${question%%:*}" "$target" | sed q
+  case $question in run:*|secure:*|script:*)
+    path=$(PATH=$service_path; command -v "$target" || echo "$target")
+    case $path in /bin/*|/sbin/*|/usr/bin/*|/usr/sbin/*|/usr/lib/*|/usr/pgsql-*) ;;
+    /*) [ "$(head -c 2 "$path")" != '#!' ] || { record script "$target"; head -c 262144 "$path"; };; esac;;
+  esac
+done
+"""
+_HOLDERS: Final = r"""
+[ -e "$1" ] || [ -e "/proc/$2/root$1" ] && record fact exists
+ls -l "/proc/$2/fd" | grep -qF -- "-> $1" && record fact armed
+[ -c "$1" ] && for link in $(timeout 10 find /proc/[0-9]*/fd -lname '/dev/watchdog*'); do
+  pid=${link#/proc/}; pid=${pid%%/*}
+  [ "$pid" = "$2" ] || { record fact holder; cat "/proc/$pid/comm"; }
+done
+"""
+_USES: Final[Mapping[str, Any]] = {
+    **dict.fromkeys(("run", "secure"), "run"),
+    **dict.fromkeys(("read", "key", "script"), "read"),
+    **dict.fromkeys(("write", "data"), "write"),
+    "ssh": "ssh",
+    "certificate": "certificate",
+}
+_KEY_FILE: Final = re.compile(
+    r"""(?im)^[\s-]*([\w-]*(?:(?:cert|key|ca|auth)[_-]?file|cert|key))\s*[:=]\s*['"]?(/[\w./@-]+)"""
+)
+_PATRONI_PROGRAMS: Final = ("postgres", "pg_ctl", "pg_controldata", "pg_isready")
+
+
+@dataclass(frozen=True, slots=True)
+class _Question:
+    """check: the name of a function in the script, without ``check_``."""
+
+    check: str
+    target: str
+    needed_by: str
+
+
+async def observe_permissions(
+    host: LiveHost, service: LiveService, server_settings: Mapping[str, str], dynamic: Mapping[str, Any]
+) -> None:
+    """Record what a service needs, and whether it can use that.
+
+    Args:
+        server_settings: PostgreSQL's running settings that name files and commands.
+        dynamic: Patroni's settings in the DCS.
+    """
+    program = service.fact.program
+    commands = list(_configured_commands(service, server_settings, dynamic))
+    questions = list(_configured_files(host, service, server_settings))
+    run = "run"
+    if program == "keepalived":
+        service, run = _as_script_user(service)
+    asked: set[tuple[str, str]] = set()
+    sudo_calls: dict[Invocation, str] = {}
+    for depth in range(SCRIPT_DEPTH_MAX):
+        for needed_by, command in commands:
+            for call in invocations(command):
+                if call.sudo_user and service.fact.user != "root":
+                    sudo_calls.setdefault(call, needed_by)
+                else:
+                    questions += _about_call(call, needed_by, run, is_in_script=depth > 0)
+        new = {(one.check, one.target): one for one in reversed(questions) if one.target.isprintable()}
+        questions = [one for key, one in reversed(new.items()) if key not in asked]
+        asked.update(new)
+        scripts = await _ask(host, service, questions)
+        commands = [(path, one.text) for path, text in scripts.items() for one in command_lines(text)]
+        questions = []
+    for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
+        fact = PermissionFact(program, service.fact.user, "sudo", call.program, sudo_calls[call], problem)
+        if fact not in host.facts.permissions:
+            host.facts.permissions.append(fact)
+
+
+def _about_call(call: Invocation, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
+    """A bare name in a script may be a function, or on a PATH that the script sets, so it is not checked."""
+    is_path = call.program.startswith("/")
+    has_own_key = "-i" in call.arguments or any("$" in one for one in call.arguments[:1])
+    if posixpath.basename(call.program) in ("ssh", "scp") and not has_own_key:
+        yield _Question("ssh", "ssh", needed_by)
+    if is_path and call.is_wrapped:
+        yield _Question("script", call.program, needed_by)
+    elif is_path or not is_in_script:
+        yield _Question(run if is_path and not is_in_script else "run", call.program, needed_by)
+
+
+async def _ask(host: LiveHost, service: LiveService, questions: list[_Question]) -> dict[str, str]:
+    """Record the answers, and return the text of the scripts among the targets."""
+    if not questions:
+        return {}
+    program, keys = service.fact.program, [f"{one.check}:{one.target}" for one in questions]
+    path = service.variables.get("PATH", _USUAL_PATH)
+    if (
+        records := await service.ask(f"{program}'s access to its scripts and keys", _CHECK, [path, *keys])
+    ) is None:
+        return {}
+    for key, one in zip(keys, questions, strict=True):
+        problem = printable(records["problem"].get(key, ""))
+        if problem or one.check != "certificate":
+            host.facts.permissions.append(
+                PermissionFact(
+                    program, service.fact.user, _USES[one.check], one.target, one.needed_by, problem
+                )
+            )
+    return records["script"]
+
+
+def _as_script_user(keepalived: LiveService) -> tuple[LiveService, str]:
+    """Return keepalived as the user that runs its scripts, and the check for such a script."""
+    code = code_of(keepalived.text)
+    stated = re.search(r"(?m)^\s*script_user\s+([a-z_][\w-]*)", code)
+    if not stated or stated[1] == "root":
+        has_other_users = re.search(r"(?m)^\s*user\s+(?!root)", code)
+        return keepalived, "secure" if "enable_script_security" in code and not has_other_users else "run"
+    runner = [*keepalived.runner, "runuser", "-u", stated[1], "--"]
+    return replace(keepalived, runner=runner, fact=replace(keepalived.fact, user=stated[1])), "run"
+
+
+def _configured_commands(
+    service: LiveService, server_settings: Mapping[str, str], dynamic: Mapping[str, Any]
+) -> Iterator[tuple[str, str]]:
+    """Yield each setting that holds a command, with that command."""
+    if service.fact.program == "postgres":
+        for name, value in server_settings.items():
+            if name.endswith("_command") and value != "(disabled)":
+                yield name, value
+    elif service.fact.program == "patroni":
+        sections = [one.get("postgresql") for one in (dynamic, service.document)]
+        stated = {key: value for one in sections if isinstance(one, Mapping) for key, value in one.items()}
+        callbacks = stated["callbacks"] if isinstance(stated.get("callbacks"), Mapping) else {}
+        hooks = {name: stated.get(name) for name in ("pre_promote", "before_stop")} | dict(callbacks)
+        yield from ((printable(str(name)), str(value)) for name, value in hooks.items() if value)
+    elif service.fact.program in ("repmgrd", "pgpool", "keepalived"):
+        for line in command_lines(service.text):
+            # Pgpool-II finds these in if_cmd_path or arping_path.
+            if not (line.setting.endswith("_cmd") and not line.text.startswith("/")):
+                yield line.setting, line.text
+
+
+def _configured_files(
+    host: LiveHost, service: LiveService, settings: Mapping[str, str]
+) -> Iterator[_Question]:
+    program = service.fact.program
+    if program == "postgres":
+        yield _Question("data", service.directory, "data_directory")
+        names: Iterable[str] = ("config_file", "hba_file")
+        yield from (_Question("read", settings[name], name) for name in names if name in settings)
+        if host.service("patroni") and "config_file" in settings:
+            yield _Question("write", settings["config_file"], "Patroni")
+        names = ("ssl_cert_file", "ssl_key_file", "ssl_ca_file") if settings.get("ssl") == "on" else ()
+        keys = [
+            (name, posixpath.join(service.directory, settings[name])) for name in names if settings.get(name)
+        ]
+    else:
+        yield from (_Question("read", path, "its next start") for path in service.texts)
+        stated = [code_of(service.text), *map("=".join, service.variables.items()), *service.argv]
+        keys = _KEY_FILE.findall("\n".join(stated)) if program in ("patroni", "etcd", "pgbouncer") else []
+    for name, path in keys:
+        yield _Question("key" if name == "ssl_key_file" else "read", path, name)
+        if "cert" in name.lower():
+            yield _Question("certificate", path, name)
+    if program == "patroni":
+        section = service.document.get("postgresql")
+        yield _Question(
+            "write", str(dig(section, "pgpass") or f"{service.variables['HOME']}/pgpass"), "pgpass"
+        )
+        if (directory := dig(section, "bin_dir")) and not dig(section, "bin_name"):
+            yield from (
+                _Question("run", posixpath.join(str(directory), one), "bin_dir") for one in _PATRONI_PROGRAMS
+            )
+
+
+async def observe_watchdog(host: LiveHost, patroni: LiveService) -> None:
+    """Record whether Patroni could open its watchdog. Source: Patroni's watchdog/base.py and linux.py."""
+    section = patroni.document.get("watchdog")
+    stated = str(dig(section, "mode") if dig(section, "mode") is not None else "automatic").lower()
+    device = printable(str(dig(section, "device") or "/dev/watchdog"))
+    records = await patroni.ask("Patroni's access to the watchdog", _CHECK, ["", f"device:{device}"])
+    if records is None:
+        return
+    seen = (await ask(host.access, _HOLDERS, [device, str(patroni.pid)]))["fact"]
+    problem = printable(records["problem"].get(f"device:{device}", ""))
+    if not problem and "holder" in seen and "armed" not in seen:
+        problem = f"{printable(seen['holder'])} holds it open"
+    host.facts.watchdog = WatchdogFact(
+        "required"
+        if stated in ("require", "required")
+        else "automatic"
+        if stated.startswith("auto")
+        else "off",
+        device,
+        exists="exists" in seen,
+        problem=problem,
+        is_armed="armed" in seen,
+    )

@@ -1,0 +1,96 @@
+"""Asks the running proxies which servers they have taken out of use, which their files do not show."""
+
+from __future__ import annotations
+
+import csv
+import re
+from contextlib import suppress
+from typing import Final
+
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._deployment.facts.clients import psql
+from outlast.plugins._deployment.facts.model import DisabledRoute
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.remote import printable
+from outlast.plugins.postgres.importers.haproxy_file import WRITE, read_sections
+
+_SHOW_STAT: Final = r"""
+record fact table
+if command -v socat >/dev/null; then echo 'show stat' | socat -t 3 -T 3 - "UNIX-CONNECT:$1"
+else python3 -Ic '
+import socket, sys
+with socket.socket(socket.AF_UNIX) as haproxy:
+    haproxy.settimeout(3)
+    haproxy.connect(sys.argv[1])
+    haproxy.sendall(b"show stat\n")
+    sys.stdout.buffer.write(haproxy.makefile("rb").read())' "$1"
+fi
+"""
+
+
+def _rows(text: str) -> list[dict[str, str]]:
+    with suppress(csv.Error):
+        return list(csv.DictReader(text.removeprefix("# ").splitlines(), restval=""))
+    return []
+
+
+async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
+    """Record the servers for writes that are in maintenance or draining."""
+    subject = "the state of HAProxy's servers"
+    path = re.search(r"(?m)^\s*stats\s+socket\s+(?:unix@)?(/\S+)", haproxy.text)
+    records = await haproxy.ask(subject, _SHOW_STAT, [path[1]]) if path else None
+    if not (rows := _rows(records["fact"].get("table", "") if records else "")):
+        host.facts.unobserved.append(subject)
+    with suppress(ConfigError):  # the review reports it
+        sections = read_sections(Source("haproxy.cfg", haproxy.text))
+        backends = {
+            one.name for one in sections if one.servers and one.leads_to != "other" and one.role == WRITE
+        }
+        for row in (one for one in rows if one.get("pxname") in backends and one.get("svname") != "BACKEND"):
+            if (state := row.get("status", "")) in ("MAINT", "DRAIN"):
+                name = printable(f"{row['pxname']}/{row['svname']}")
+                host.facts.disabled_routes.append(DisabledRoute("haproxy", name, state))
+
+
+async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
+    """Record the databases that are paused or disabled. PgBouncer's own user needs no password on its socket."""
+    subject, settings = "the state of PgBouncer's databases", pgbouncer.settings
+    login = {
+        "host": settings.get("pgbouncer.unix_socket_dir", "/tmp"),
+        "port": settings.get("pgbouncer.listen_port", "6432"),
+        "user": "pgbouncer",
+        "dbname": "pgbouncer",
+    }
+    show = f"record fact table; {psql(host, login, read_only=False)} --csv -P tuples_only=off -c 'SHOW DATABASES'"
+    records = await pgbouncer.ask(subject, show)
+    if not (rows := _rows(records["fact"].get("table", "") if records else "")):
+        host.facts.unobserved.append(subject)
+    host.facts.disabled_routes += [
+        DisabledRoute("pgbouncer", printable(row.get("name", "")), state)
+        for row in rows
+        for state in ("paused", "disabled")
+        if row.get(state) == "1"
+    ]
+
+
+async def observe_pgpool(host: LiveHost, pgpool: LiveService) -> None:
+    """Record the servers that Pgpool-II has detached. Its status file has one line for each."""
+    subject = "the state of Pgpool-II's servers"
+    directories = filter(None, (pgpool.settings.get("work_dir"), pgpool.settings.get("logdir")))
+    script = 'record fact states; for top; do cat "$top/pgpool_status" && break; done'
+    records = await pgpool.ask(subject, script, [*directories] or ["/tmp", "/var/log/postgresql"])
+    if not (states := records["fact"].get("states", "").split() if records else []):
+        host.facts.unobserved.append(subject)
+    host.facts.disabled_routes += [
+        DisabledRoute("pgpool", printable(name), "detached")
+        for number, state in enumerate(states)
+        if state == "down" and (name := pgpool.settings.get(f"backend_hostname{number}"))
+    ]
+
+
+def virtual_addresses(keepalived: LiveService) -> list[str]:
+    """Return the addresses that keepalived moves."""
+    blocks = re.findall(r"\bvirtual_ipaddress\s*\{([^}]*)", code_of(keepalived.text))
+    return re.findall(r"(?m)^\s*(\d+(?:\.\d+){3})", "\n".join(blocks))

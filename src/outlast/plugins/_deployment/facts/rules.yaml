@@ -1,0 +1,217 @@
+# The texts of the checks in checks.py. An error prevents a failover or loses commits.
+# bars_promotion: the host cannot take over, so a drill on an attached cluster does not count it as a candidate.
+service-stopped:
+  severity: error
+  summary: "{unit}.service is enabled on {host}, but {state}"
+  consequence: The cluster would go into its next failure without it.
+  correction: Find out why with systemctl status {unit}, and start it.
+service-unused:
+  severity: warning
+  summary: "{unit}.service is enabled on {host}, but {state}, and its program runs on no host"
+  consequence: It starts at the next reboot.
+  correction: Start it if the cluster needs it, or else disable it.
+service-not-enabled:
+  severity: warning
+  summary: "{program} runs on {host}, but no enabled service starts it"
+  consequence: It does not run after a reboot.
+  correction: Enable its service.
+manager-absent:
+  severity: error
+  bars_promotion: true
+  summary: "{host} runs PostgreSQL, but not {program}"
+  consequence: Nothing promotes or demotes this node, or makes it follow a new primary.
+  correction: Enable and start {program}.
+server-stopped:
+  severity: error
+  bars_promotion: true
+  summary: "{host} runs Patroni, but not PostgreSQL"
+  consequence: This node cannot take over.
+  correction: Read Patroni's log on {host}.
+cannot-run: &permission
+  severity: error
+  bars_promotion: true
+  summary: "{program} on {host} cannot run {target} for {needed_by} as {user}: {problem}"
+  consequence: The command fails when it is needed, which may be only during a failover.
+  correction: Install it on {host}, and let {user} read and execute it.
+cannot-read:
+  <<: *permission
+  bars_promotion: false
+  summary: "{program} on {host} cannot use {target} for {needed_by} as {user}: {problem}"
+  consequence: The service fails when it next loads that file, such as after a restart.
+  correction: Let {user} read it. A private key must be closed to other users.
+cannot-write:
+  <<: *permission
+  summary: "{program} on {host} cannot use {target} for {needed_by} as {user}: {problem}"
+  consequence: The node can fail to be promoted, to follow a new primary, or to restart.
+  correction: Let {user} write to it. A data directory must have the mode 0700 or 0750.
+cannot-sudo:
+  <<: *permission
+  summary: "{program} on {host} cannot run sudo {target} for {needed_by} as {user}: {problem}"
+  correction: "Give {user} a NOPASSWD rule for that command, and check it with: sudo -l -U {user}"
+cannot-ssh:
+  <<: *permission
+  summary: "{program} on {host} cannot use ssh for {needed_by} as {user}: {problem}"
+  correction: Give {user} a key with the mode 0600 that the other hosts accept.
+cannot-certificate:
+  severity: warning
+  summary: "{program} on {host} uses the certificate {target} for {needed_by}, but {problem}"
+  consequence: Clients that verify it cannot connect.
+  correction: Renew it.
+script-lacks-program:
+  severity: warning
+  summary: "{needed_by} on {host} calls {target}, which does not exist"
+  consequence: The script fails if it reaches that line.
+  correction: Install the program, or correct the path.
+watchdog-unusable:
+  severity: error
+  bars_promotion: true
+  summary: "Patroni on {host} requires the watchdog {device}, but cannot use it: {problem}"
+  consequence: Patroni refuses to promote this node.
+  correction: Provide the device at every boot, and make Patroni's user its owner.
+watchdog-failed:
+  severity: error
+  bars_promotion: true
+  summary: Patroni on {host} reports watchdog_failed
+  consequence: Patroni refuses to promote this node.
+  correction: Make the watchdog usable, and restart Patroni.
+watchdog-hidden:
+  severity: error
+  summary: Patroni on {host} requires a watchdog, but {directive} in {unit}.service denies it the device
+  consequence: Once the service has started with that setting, Patroni refuses to promote this node.
+  correction: Remove the setting, or allow the device with PrivateDevices=no and DeviceAllow=/dev/watchdog rw.
+watchdog-unused:
+  severity: warning
+  summary: "{host} has the watchdog {device}, but Patroni cannot use it: {problem}"
+  consequence: Patroni runs without a watchdog, so nothing fences a primary whose Patroni hangs.
+  correction: Make Patroni's user the owner of the device at every boot.
+port-blocked:
+  severity: error
+  summary: "{host} cannot reach {program} on {other}: a connection to port {port} {result}"
+  consequence: A failover that needs this connection fails, or leaves a node that cannot follow.
+  correction: Allow that port in the firewalls between {host} and {other}.
+login-refused:
+  severity: error
+  summary: "{host} cannot log in to {other} as {role} for {purpose}: {error}"
+  consequence: Open connections hide this. After a failover, {host} cannot work with {other}.
+  correction: Correct the password or the role, or pg_hba.conf on {other}.
+rewind-refused:
+  severity: warning
+  summary: "{host} cannot log in to {other} as {role} for pg_rewind: {error}"
+  consequence: As a former primary, {host} cannot be rewound to follow {other}.
+  correction: Correct the password or the role, or pg_hba.conf on {other}.
+dcs-members-down:
+  severity: error
+  summary: etcd on {host} reaches only {reachable} of its {members} voting members
+  consequence: The DCS loses its quorum with one more member, and then no standby is promoted.
+  correction: Start the missing members, or remove them with etcdctl member remove.
+dcs-unreachable:
+  severity: error
+  bars_promotion: true
+  summary: Patroni on {host} has not reached the DCS for {seconds} s
+  consequence: This node cannot take the leader key.
+  correction: Read Patroni's log on {host}.
+manager-paused:
+  severity: error
+  bars_promotion: true
+  summary: "{manager} on {host} is paused"
+  consequence: There is no automatic failover.
+  correction: "When the maintenance is over, run: {command}"
+no-sync-standby:
+  severity: error
+  summary: Patroni is in synchronous mode, but the primary {host} has no synchronous standby
+  consequence: Patroni promotes only a synchronous standby, so there is no automatic failover.
+  correction: Check that a standby streams, and that it has neither the tag nosync nor nofailover.
+standby-barred:
+  severity: error
+  bars_promotion: true
+  summary: "{host} is never promoted because of {reason}, and no other standby may be"
+  consequence: There is no automatic failover.
+  correction: Let at least one standby be promoted.
+standby-not-streaming:
+  severity: error
+  bars_promotion: true
+  summary: The standby {host} is not streaming
+  consequence: It falls behind. A failover passes it over, or loses the commits that it lacks.
+  correction: Read PostgreSQL's log on {host}.
+standbys-too-far-behind:
+  severity: error
+  summary: Every standby is at least {kilobytes} kB behind the primary {host}, which exceeds maximum_lag_on_failover
+  consequence: Patroni promotes none of them.
+  correction: Find out why replication is slow.
+replay-paused:
+  severity: error
+  bars_promotion: true
+  summary: WAL replay is paused on {host}
+  consequence: The standby must replay all that it has received before it can take writes.
+  correction: "On {host}, run: SELECT pg_wal_replay_resume();"
+replay-lag:
+  severity: warning
+  summary: "{other} replays {seconds} s behind the primary {host}"
+  consequence: Its promotion waits for that replay. A lab does not have this lag.
+  correction: Check for long queries on the standby, and for recovery_min_apply_delay.
+two-primaries:
+  severity: error
+  summary: Both {other} and {host} are primaries of the same cluster
+  consequence: The commits on one of them will be lost.
+  correction: Decide which one to keep, and stop the other.
+disk-full:
+  severity: error
+  bars_promotion: true
+  summary: PostgreSQL on {host} has only {megabytes} MB of free disk space
+  consequence: The server stops when it cannot write WAL.
+  correction: Free some space.
+pending-restart:
+  severity: warning
+  summary: PostgreSQL on {host} needs a restart to apply {names}
+  consequence: It still runs with the old values. A lab runs with the new ones.
+  correction: Restart it at a time of your choice.
+archiver-failing:
+  severity: error
+  summary: "archive_command is failing on {host}; segments that wait: {segments}"
+  consequence: WAL fills the disk, and a restore from the archive lacks the latest commits.
+  correction: Read PostgreSQL's log on {host}.
+slot-lost:
+  severity: warning
+  summary: The replication slot {slot} on {host} has lost its WAL
+  consequence: Its consumer cannot resume.
+  correction: Rebuild the consumer, or drop the slot.
+slot-retains-wal:
+  severity: warning
+  summary: The inactive replication slot {slot} on {host} retains {megabytes} MB of WAL
+  consequence: It can fill the disk.
+  correction: Bring its consumer back, or drop the slot.
+running-not-durable:
+  severity: error
+  summary: PostgreSQL on {host} runs with {name} = {value}
+  consequence: A crash or a failover can lose commits that were acknowledged.
+  correction: Set it to on, and reload PostgreSQL.
+role-not-durable:
+  severity: error
+  summary: On {host}, {owner} has synchronous_commit = {value}
+  consequence: Those commits are acknowledged before they are safe, so a failover can lose them.
+  correction: "Unless that is intended, run: ALTER {scope} RESET synchronous_commit; Then renew the open sessions."
+haproxy-route-disabled:
+  severity: error
+  summary: The running HAProxy on {host} has the server {name} in the state {state}
+  consequence: If that node becomes the primary, this proxy sends it no writes.
+  correction: "Send this to HAProxy's stats socket: set server {name} state ready"
+pgbouncer-route-disabled:
+  severity: error
+  summary: The running PgBouncer on {host} has the database {name} {state}
+  consequence: Clients that are sent to this PgBouncer wait or are refused.
+  correction: Run RESUME or ENABLE for it in PgBouncer's console.
+pgpool-route-disabled:
+  severity: error
+  summary: Pgpool-II on {host} has {name} {state}
+  consequence: Pgpool-II neither promotes that server nor sends it clients.
+  correction: Check that it streams, and attach it with pcp_attach_node.
+virtual-address-absent:
+  severity: warning
+  summary: None of the named hosts holds the virtual address {address} of keepalived on {host}
+  consequence: Unless another host holds it, its clients cannot connect.
+  correction: Collect every host that runs keepalived, or read keepalived's log.
+virtual-address-twice:
+  severity: error
+  summary: Both {other} and {host} hold the virtual address {address}
+  consequence: Their keepalived instances do not hear each other, so clients reach either host.
+  correction: Allow VRRP between them, and compare their virtual_router_id and authentication.

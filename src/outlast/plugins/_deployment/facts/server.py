@@ -1,0 +1,147 @@
+"""Asks a host's PostgreSQL about its settings, replication, archiver and slots, in read-only sessions."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable
+from typing import Final
+
+from pydantic import TypeAdapter, ValidationError
+
+from outlast.plugins._deployment.facts.clients import parsed, patroni_login, psql
+from outlast.plugins._deployment.facts.model import AuthFunction, ServerFact
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.remote import printable
+
+_POSITION: Final = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
+# A setting with a dot belongs to an extension or an application, and can be a secret.
+_QUERY: Final = rf"""
+SELECT {_POSITION} AS before, clock_timestamp() AS since \gset
+SELECT pg_sleep(1) \gset
+SELECT json_build_object(
+  'system_identifier', (SELECT system_identifier::text FROM pg_control_system()),
+  'is_standby', pg_is_in_recovery(),
+  'settings', (
+    SELECT json_object_agg(name, setting) FROM pg_settings
+    WHERE source NOT IN ('user', 'database', 'database user', 'global') AND name IN (
+      'fsync', 'full_page_writes', 'synchronous_commit', 'synchronous_standby_names', 'wal_log_hints',
+      'data_checksums', 'archive_mode', 'recovery_min_apply_delay', 'shared_preload_libraries')),
+  'named', (
+    SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN (
+      'config_file', 'hba_file', 'ident_file', 'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file',
+      'archive_command', 'restore_command', 'archive_cleanup_command', 'recovery_end_command')),
+  'role_settings', array(
+    SELECT json_build_object('role', coalesce(rolname, ''), 'database', coalesce(datname, ''),
+      'name', split_part(entry, '=', 1), 'value', substr(entry, strpos(entry, '=') + 1))
+    FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase,
+      unnest(setconfig) entry
+    WHERE strpos(split_part(entry, '=', 1), '.') = 0 ORDER BY rolname, datname LIMIT 1000),
+  'application_roles', array(
+    SELECT usename FROM pg_stat_activity JOIN pg_roles r ON r.oid = usesysid
+    WHERE backend_type = 'client backend' AND NOT rolsuper AND NOT rolreplication
+      AND NOT pg_has_role(r.oid, 'pg_monitor', 'member')
+    GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 20),
+  'pending_restart', array(SELECT name FROM pg_settings WHERE pending_restart),
+  'archiver', (
+    SELECT json_build_object('waiting_segments', waiting, 'is_failing',
+      waiting > 0 AND coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false))
+    FROM pg_stat_archiver,
+      (SELECT count(*) AS waiting FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready') ready),
+  'slots', array(
+    SELECT json_build_object('name', slot_name, 'is_active', active,
+      'is_lost', coalesce(to_json(s) ->> 'wal_status' = 'lost', false),
+      'retained_bytes', coalesce({_POSITION} - restart_lsn, 0))
+    FROM pg_replication_slots s),
+  'standbys', array(
+    SELECT json_build_object('name', application_name, 'state', state, 'sync_state', sync_state,
+      'flush_lag_bytes', coalesce({_POSITION} - flush_lsn, 0),
+      'replay_lag_s', coalesce(extract(epoch FROM replay_lag), 0))
+    FROM pg_stat_replication WHERE application_name <> 'outlast'),
+  'wal_bytes_per_s', round(({_POSITION} - :'before') / extract(epoch FROM clock_timestamp() - :'since')),
+  'is_receiving', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+  'is_replay_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END
+)
+"""
+_FUNCTION: Final = """
+SELECT json_build_object('schema', nspname, 'name', proname, 'definition', pg_get_functiondef(p.oid))
+FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
+WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalog' AND prokind = 'f' LIMIT 1
+"""
+_DATABASES: Final = (
+    "SELECT json_agg(datname) FROM (SELECT datname FROM pg_database WHERE datallowconn LIMIT 30) d"
+)
+_PID_FILE: Final = r"""
+record fact pid_file; cat "$1/postmaster.pid"
+record fact free; df -Pk "$1" "$1/pg_wal/"
+"""
+
+
+def auth_function_name(auth_query: str) -> tuple[str, str] | None:
+    """Return the schema, or "", and the name of the function that PgBouncer's ``auth_query`` selects from."""
+    found = re.search(r'(?i)\bfrom\s+(?!pg_catalog\.)(?:"?(\w+)"?\.)?"?(\w+)"?\s*\(', auth_query)
+    return ((found[1] or "").lower(), found[2].lower()) if found else None
+
+
+class ServerSession:
+    """Queries a host's server as its own user, or with Patroni's superuser password."""
+
+    def __init__(self, host: LiveHost, postgres: LiveService) -> None:
+        self._host, self._postgres = host, postgres
+        self._logins: list[dict[str, str]] = []
+
+    async def observe(self) -> dict[str, str]:
+        """Record the server's facts. Return the settings that name its files and commands, which are not stored."""
+        subject = "PostgreSQL's settings, replication and archiver"
+        if (records := await self._postgres.ask(subject, _PID_FILE, [self._postgres.directory])) is None:
+            return {}
+        self._logins = self._ways_in(records["fact"].get("pid_file", "").split("\n"))
+        document = parsed(await self._query(subject, _QUERY))
+        try:
+            server = TypeAdapter(ServerFact).validate_python(document)
+            named = TypeAdapter(dict[str, str]).validate_python(document.get("named"))
+        except ValidationError:
+            self._host.facts.unobserved.append(subject)
+            return {}
+        free_kb = re.findall(r"(?m) (\d+) +\d+% ", records["fact"].get("free", ""))
+        server.free_bytes = min((int(one) << 10 for one in free_kb), default=None)
+        self._host.facts.server = server
+        self._postgres.fact.files = [
+            printable(named[key]) for key in ("config_file", "hba_file", "ident_file") if key in named
+        ]
+        return named
+
+    def _ways_in(self, pid_file: list[str]) -> list[dict[str, str]]:
+        """Source: the line numbers in PostgreSQL's pidfile.h."""
+        port, socket_directory, address = (*pid_file[3:6], "", "", "")[:3]
+        patroni = self._host.service("patroni")
+        superuser = patroni_login(patroni, "superuser") if patroni else {}
+        places = [socket_directory, "127.0.0.1" if address in ("*", "0.0.0.0") else address]
+        return [{"host": place, "port": port, **superuser} for place in places if place]
+
+    async def _query(
+        self, subject: str, query: str, databases: Iterable[str] = ("postgres",), **variables: str
+    ) -> str:
+        """Return the first answer that some login gets from some database."""
+        options = shlex.join(f"--variable={name}={value}" for name, value in variables.items())
+        commands = [
+            f"""answer=$(printf %s "$1" | {psql(self._host, login | {"dbname": database})} {options})"""
+            ' && [ "$answer" ]'
+            for database in databases
+            for login in self._logins
+        ]
+        script = " ||\n".join([*(f"{{ {one}; }}" for one in commands), "answer="])
+        records = await self._postgres.ask(
+            subject, f'{script}\nrecord fact answer; printf %s "$answer"', [query]
+        )
+        return records["fact"].get("answer", "") if records else ""
+
+    async def observe_auth_function(self, schema: str, name: str) -> None:
+        """Record the function from the first database that has it."""
+        subject = f"the function {name} of PgBouncer's auth_query"
+        databases = parsed(await self._query(subject, _DATABASES))
+        found = await self._query(subject, _FUNCTION, map(str, databases or ()), schema=schema, name=name)
+        try:
+            self._host.facts.auth_function = TypeAdapter(AuthFunction).validate_python(parsed(found))
+        except ValidationError:
+            self._host.facts.unobserved.append(subject)

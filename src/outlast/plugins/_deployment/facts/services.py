@@ -1,0 +1,306 @@
+"""Finds a host's units, and the processes of the cluster's programs."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any, Final
+
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError, HostError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts.model import (
+    ListenerFact,
+    ObservedHost,
+    ProcessFact,
+    UnitFact,
+    UnitState,
+)
+from outlast.plugins._deployment.remote import Records, ask, printable
+from outlast.plugins._deployment.settings import assignments, with_variables
+
+HOST_NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
+_PROGRAMS: Final = {
+    **{
+        name: name
+        for name in ("patroni", "etcd", "consul", "zookeeper", "pgbouncer", "haproxy", "keepalived")
+    },
+    **dict.fromkeys(("postgres", "postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
+    **dict.fromkeys(("repmgr", "repmgrd"), "repmgrd"),
+    **dict.fromkeys(("pgpool", "pgpool2", "pgpool-II"), "pgpool"),
+    "vip-manager": "vip-manager",
+}
+_SURVEY: Final = r"""
+record fact name; uname -n
+record fact uid; id -u
+record fact addresses; ip -o -4 addr show
+record fact listeners; ss -ltnp
+record fact mounts; readlink /proc/self/ns/mnt
+programs='patroni|etcd|consul|zookeeper|postgres|postmaster|pg_ctl|repmgr|pgpool|pgbouncer|haproxy|keepalived'
+programs="$programs|vip-manager|confd"
+own=$(readlink /proc/self/ns/pid /proc/self/ns/net)
+started=
+for pid in $(ps -A -o pid=,ppid=,comm= | awk -v wanted="^($programs|python|java)" '
+  { name[$1] = $3; parent[$1] = $2 }
+  END { for (pid in name) if (name[pid] ~ wanted && name[parent[pid]] != name[pid]) print pid }' | sort -n)
+do
+  spaces=$(readlink "/proc/$pid/ns/pid" "/proc/$pid/ns/net")
+  [ -z "$spaces" ] || [ "$spaces" = "$own" ] || continue  # in a container
+  tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue
+  for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
+  for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
+  record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|PG|PATRONI_|ETCD_)'
+  record account "$pid"; getent passwd "$(awk '/^Uid:/ { print $3 }' "/proc/$pid/status")"
+  started="$started $(sed -n 's|.*/system\.slice/\(.*/\)\{0,1\}\([^/]*\)\.service.*|\2|p' "/proc/$pid/cgroup")"
+done
+{
+  printf '%s\n' $started | grep -vxE 'sshd?|cron|crond|rc-local|cloud-final'
+  ls /etc/init.d /etc/systemd/system /etc/systemd/system/*.wants /lib/systemd/system /usr/lib/systemd/system \
+    /usr/local/lib/systemd/system | grep -E "^($programs)[^.]*(\.service)?$"
+  grep -lE "^ExecStart=.*($programs)" /etc/systemd/system/*.service /usr/local/lib/systemd/system/*.service
+  ls -d /etc/postgresql/*/* | sed 's|/etc/postgresql/\(.*\)/|postgresql@\1-|'
+} | sed 's|.*/||; s|\.service$||' | grep -v -e exporter -e '@$' -e '^$' | sort -u | while read -r unit; do
+  record unit "$unit"
+  systemctl is-enabled "$unit.service" </dev/null
+  systemctl is-active "$unit.service" </dev/null
+  record properties "$unit"
+  systemctl show "$unit.service" -p Id,SubState,FragmentPath,DropInPaths,ExecStart,ConditionResult \
+    -p ConditionTimestampMonotonic,PrivateDevices,DevicePolicy,DeviceAllow,InaccessiblePaths </dev/null
+done
+"""
+_READ: Final = r"""
+for path; do
+  for file in "$path" "$path"/*.yml "$path"/*.yaml "$path"/*.cfg "$path"/*.hcl "$path"/*.json; do
+    [ -f "$file" ] && [ -r "$file" ] && { record file "$file"; head -c 1048576 "$file"; }
+  done
+done
+"""
+_FILE_OPTION: Final = re.compile(r"(?:-f|--?config(?:-file|-dir)?|--use-file)[=\0]([^\0]+)")
+_USUAL_FILES: Final = {
+    "keepalived": ("/etc/keepalived/keepalived.conf",),
+    "repmgrd": ("/etc/repmgr.conf",),
+    "pgpool": ("/etc/pgpool2/pgpool.conf", "/etc/pgpool-II/pgpool.conf", "/usr/local/etc/pgpool.conf"),
+}
+
+
+@dataclass
+class LiveService:
+    """A running program. Unlike its fact, this holds secrets and is never stored.
+
+    Attributes:
+        runner: The command that gives a shell the service's user, groups and view of the files.
+        may_gain_privileges: False under ``NoNewPrivileges``, which breaks sudo.
+        texts: Its configuration files, by path.
+    """
+
+    access: MachineAccess
+    host: ObservedHost
+    fact: ProcessFact
+    pid: int
+    argv: list[str]
+    executable: str
+    directory: str
+    variables: dict[str, str]
+    runner: list[str]
+    may_gain_privileges: bool
+    texts: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def text(self) -> str:
+        """All of its configuration files."""
+        return "\n".join(self.texts.values())
+
+    @cached_property
+    def settings(self) -> dict[str, str]:
+        """Its ``name = value`` lines. A name follows its ``[section]``."""
+        return {section + name: value for section, name, value in assignments(self.text)}
+
+    @cached_property
+    def document(self) -> dict[str, Any]:
+        """Patroni's configuration, with the overrides of its variables."""
+        merged: dict[str, Any] = {}
+        for path, text in self.texts.items():
+            with suppress(ConfigError):  # the review reports it
+                for key, value in Source(path, text).yaml([]).data.items():
+                    are_sections = isinstance(value, Mapping) and isinstance(merged.get(key), Mapping)
+                    merged[key] = {**merged[key], **value} if are_sections else value
+        return with_variables(merged, self.variables)
+
+    async def ask(self, subject: str, script: str, arguments: Iterable[str] = ()) -> Records | None:
+        """Run a script as the service. If that fails, record the subject as unobserved and return None."""
+        exports = "".join(
+            f"export {name}={shlex.quote(value)}\n"
+            for name, value in self.variables.items()
+            if re.fullmatch(r"HOME|PG(PASSFILE|PASSWORD|SERVICEFILE|SSL\w+)", name)
+        )
+        try:
+            return await ask(self.access, exports + script, arguments, runner=self.runner)
+        except HostError:
+            self.host.unobserved.append(subject)
+            return None
+
+
+@dataclass(slots=True)
+class LiveHost:
+    """A host while it is observed. address_lines: the output of ``ip -o -4 addr``."""
+
+    access: MachineAccess
+    facts: ObservedHost
+    address_lines: str
+    is_root: bool
+    services: list[LiveService] = field(default_factory=list)
+
+    def service(self, program: str) -> LiveService | None:
+        """Return the oldest process of a program."""
+        return next((one for one in self.services if one.fact.program == program), None)
+
+
+async def survey(access: MachineAccess) -> LiveHost:
+    """Return a host with its units and processes. Raises HostError."""
+    records = await ask(access, _SURVEY)
+    found = records["fact"]
+    name = found.get("name", "").strip().partition(".")[0]
+    if not re.fullmatch(HOST_NAME, name) or name == "hosts":
+        raise HostError(f"{access.via} has an unusable host name: {name[:80]!r}")
+    addresses = re.findall(r"\binet (?!127\.)(\d+(?:\.\d+){3}/\d+)", found.get("addresses", ""))
+    facts = ObservedHost(name, addresses)
+    host = LiveHost(access, facts, found.get("addresses", ""), found.get("uid", "").strip() == "0")
+    host.services = [one for pid in records["status"] if (one := _service(host, records, pid))]
+    facts.processes = [one.fact for one in host.services]
+    facts.units = list({one.name: one for one in _units(records, facts.processes)}.values())
+    for service in host.services:
+        if all(unit.name != service.fact.unit for unit in facts.units):
+            service.fact.unit = ""
+    await _read_configurations(host)
+    return host
+
+
+def _program_of(argv: list[str], command: str) -> str:
+    if command.startswith(("python", "java")):
+        text = " ".join(argv[1:4] if command.startswith("python") else argv)
+        found = re.search(r"(?:^|[ /])(patroni)(?:\.py)?(?: |$)|(zookeeper)\.server", text)
+        return "".join(found.groups("")) if found else ""
+    return _PROGRAMS.get(command, "") if command not in ("pg_ctl", "pg_ctlcluster", "repmgr") else ""
+
+
+def _service(host: LiveHost, records: Records, pid: str) -> LiveService | None:
+    def part(kind: str) -> str:
+        return records[kind].get(pid, "").strip()
+
+    status = {name: value.split() for name, value in re.findall(r"(?m)^(\w+):(.*)", part("status"))}
+    argv = part("cmdline").strip("\0").split("\0")
+    program = _program_of(argv, "".join(status.get("Name", ())))
+    if not program or not pid.isdecimal() or not status.get("Uid") or not status.get("Gid"):
+        return None
+    if argv[0].startswith("postgres: "):  # a backend that has outlived its postmaster
+        return None
+    uid, gid, groups = status["Uid"][0], status["Gid"][0], ",".join(status.get("Groups", ()))
+    runner = []
+    if host.is_root and part("ns/mnt") != records["fact"].get("mounts", "").strip():
+        runner += ["nsenter", "-t", pid, "-m"]
+    if uid != records["fact"].get("uid", "").strip():
+        runner += ["setpriv", f"--reuid={uid}", f"--regid={gid}"]
+        runner += [f"--groups={groups}" if groups else "--clear-groups"]
+    account = part("account").split(":")
+    unit = re.search(r"/system\.slice/(?:.*/)?([\w@.-]+)\.service", part("cgroup"))
+    fact = ProcessFact(program, printable(account[0]) or uid, unit[1] if unit else "")
+    fact.listeners = _listeners(records["fact"].get("listeners", ""), pid, "".join(status["Name"]))
+    variables = dict(line.partition("=")[::2] for line in part("environ").splitlines())
+    return LiveService(
+        access=host.access,
+        host=host.facts,
+        fact=fact,
+        pid=int(pid),
+        argv=argv,
+        executable=part("exe").removesuffix(" (deleted)"),
+        directory=part("cwd") or "/",
+        variables={"HOME": "".join(account[5:6]) or "/"} | variables,
+        runner=runner,
+        may_gain_privileges=status.get("NoNewPrivs") != ["1"],
+    )
+
+
+def _listeners(table: str, pid: str, command: str) -> list[ListenerFact]:
+    """Read the output of ``ss -ltnp``. HAProxy's sockets belong to its worker."""
+    owner = '("haproxy",' if command == "haproxy" else f",pid={pid},"
+    found = {
+        ("" if address in ("*", "0.0.0.0", "[::]") else address, int(port))
+        for address, port, users in re.findall(r"(?m)^LISTEN +\d+ +\d+ +(\S+?)(?:%\S+)?:(\d+) (.*)", table)
+        if owner in users and re.fullmatch(r"\*|\[::\]|(?!127\.)[\d.]+", address)
+    }
+    return [ListenerFact(*one) for one in sorted(found)]
+
+
+def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]:
+    for asked, text in records["unit"].items():
+        shown: dict[str, str] = {}
+        for key, value in re.findall(r"(?m)^(\w+)=(.*)", records["properties"].get(asked, "")):
+            shown[key] = f"{shown.get(key, '')} {value}".strip()
+        name, words = shown.get("Id", asked).removesuffix(".service"), set(text.split())
+        if not re.fullmatch(r"[\w@.-]+", name) or (name != asked and name in records["unit"]):
+            continue  # an alias
+        own = [one.program for one in processes if one.unit == name]
+        started = re.search(r"path=\S*/(\S+)", shown.get("ExecStart", ""))
+        stem = re.sub(r"[-@]?\d.*|@.*", "", name)
+        named = [_PROGRAMS[one] for one in (started[1] if started else "", stem) if one in _PROGRAMS]
+        # A unit's processes can include a PostgreSQL that its program has started.
+        programs = [*named, *sorted(own, key=lambda one: one == "postgres"), ""]
+        yield UnitFact(
+            name,
+            programs[0],
+            "running" if programs[0] in own else _state(words, shown),
+            is_enabled=bool(words & {"enabled", "enabled-runtime"}),
+            files=printable(f"{shown.get('FragmentPath', '')} {shown.get('DropInPaths', '')}").split(),
+            hides_watchdog=_hides_watchdog(shown),
+        )
+
+
+def _state(words: set[str], shown: Mapping[str, str]) -> UnitState:
+    if "active" in words:
+        return "exited" if shown.get("SubState") == "exited" else "running"
+    if shown.get("ConditionResult") == "no" and shown.get("ConditionTimestampMonotonic", "0") != "0":
+        return "skipped"
+    return "failed" if words & {"failed", "activating"} else "stopped"
+
+
+def _hides_watchdog(shown: Mapping[str, str]) -> str:
+    """Source: systemd.exec(5) and systemd.resource-control(5)."""
+    if shown.get("PrivateDevices") == "yes":
+        return "PrivateDevices"
+    if "/dev/watchdog" in shown.get("InaccessiblePaths", ""):
+        return "InaccessiblePaths"
+    allowed = shown.get("DeviceAllow", "")
+    if (allowed or shown.get("DevicePolicy", "auto") != "auto") and not re.search("watchdog|misc", allowed):
+        return "DevicePolicy, DeviceAllow or ProtectClock"
+    return ""
+
+
+def _stated_files(service: LiveService) -> list[str]:
+    program, last = service.fact.program, service.argv[-1]
+    named = _FILE_OPTION.findall("\0".join(service.argv[1:]))
+    named += filter(None, [service.variables.get("ETCD_CONFIG_FILE")])
+    if program in ("patroni", "pgbouncer", "zookeeper"):
+        positional = [one for one in service.argv[1:] if one.endswith((".ini", ".yml", ".yaml", ".cfg"))]
+        is_program = posixpath.basename(last) in ("patroni", "patroni.py") and not last.startswith("/etc/")
+        named = positional or ([] if last.startswith("-") or is_program else [last])
+    paths = [posixpath.normpath(posixpath.join(service.directory, one)) for one in named]
+    return paths or list(_USUAL_FILES.get(program, ()))
+
+
+async def _read_configurations(host: LiveHost) -> None:
+    stated = [(one, _stated_files(one)) for one in host.services]
+    if not (wanted := sorted({path for _, paths in stated for path in paths})):
+        return
+    texts = (await ask(host.access, _READ, wanted))["file"]
+    for service, paths in stated:
+        service.texts = {
+            path: text for path, text in texts.items() if path in paths or posixpath.dirname(path) in paths
+        }
+        service.fact.files = list(service.texts)
+        if paths and not service.texts:
+            host.facts.unobserved.append(f"the configuration of the running {service.fact.program}")

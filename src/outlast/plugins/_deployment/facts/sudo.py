@@ -1,0 +1,91 @@
+"""Asks sudo whether it would run a service's commands without a password. Sources: sudo(8) and sudoers(5)."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import Final
+
+from outlast.plugins._deployment.commands import Invocation
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.remote import ask
+
+# Root asks for the user, because a question from a user who has no rule is logged as an incident.
+_LIST: Final = r"""
+command -v sudo >/dev/null || record fact missing
+record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat
+"""
+
+
+async def sudo_problems(
+    host: LiveHost, service: LiveService, calls: Sequence[Invocation]
+) -> dict[Invocation, str]:
+    """Return why each call would fail, or "" for one that would work. One that cannot be judged is left out."""
+    if not calls:
+        return {}
+    if not service.may_gain_privileges:
+        return dict.fromkeys(calls, "its unit sets or implies NoNewPrivileges")
+    script = _LIST + "".join(
+        f'sudo -n -l -U "$1" -u {shlex.join([call.sudo_user, "--", call.program, *call.arguments])} >/dev/null'
+        f" || record refused {index}\n"
+        for index, call in enumerate(calls)
+        if _is_literal(call)
+    )
+    records = await ask(host.access, script, [service.fact.user]) if host.is_root else None
+    if records and "missing" in records["fact"]:
+        return dict.fromkeys(calls, "sudo is not installed")
+    if not records or not (listing := records["fact"].get("rules", "")).strip():
+        host.facts.unobserved.append(f"the sudo rules of {service.fact.user}")
+        return {}
+    return {
+        call: sudo_problem(listing, call, is_refused=str(index) in records["refused"])
+        for index, call in enumerate(calls)
+    }
+
+
+def _is_literal(call: Invocation) -> bool:
+    """A last argument of 1 or 2 may be the start of a redirection."""
+    words = (call.sudo_user, *call.arguments)
+    return not call.is_wrapped and words[-1] not in ("1", "2") and not re.search(r"[$%`*]", " ".join(words))
+
+
+def sudo_problem(listing: str, call: Invocation, *, is_refused: bool) -> str:
+    """Return why a call would fail, or "".
+
+    Args:
+        listing: The output of ``sudo -l``, which alone shows whether a password is needed.
+        is_refused: Whether sudo has refused this exact command.
+    """
+    defaults, _, rules = listing.partition(" may run the following")
+    fitting = [needs_password for pattern, needs_password in _rules(rules) if _fits(pattern, call)]
+    if is_refused or not fitting:
+        return "no sudo rule allows it"
+    if re.findall(r"(!?)requiretty", defaults)[-1:] == [""]:
+        return "sudo's requiretty is on, and a service has no terminal"
+    needs_password = fitting[-1] if _is_literal(call) else all(fitting)
+    return "sudo asks for a password" if needs_password and "!authenticate" not in defaults else ""
+
+
+def _rules(text: str) -> Iterator[tuple[str, bool]]:
+    """Yield each command of the rules, and whether it needs a password. A tag lasts to the end of its line."""
+    for line in re.findall(r"(?m)^\s+\(.*?\)\s*(.*)", text):
+        needs_password = True
+        for entry in re.split(r"(?<!\\), ", line):
+            tags = re.match(r"(?:[A-Z_]+: ?|\w+=\S+ )*", entry)
+            assert tags is not None
+            if "PASSWD:" in tags[0]:
+                needs_password = "NOPASSWD:" not in tags[0]
+            yield entry[tags.end() :].strip(), needs_password
+
+
+def _fits(pattern: str, call: Invocation) -> bool:
+    program, _, arguments = pattern.partition(" ")
+    if pattern == "ALL" or program.endswith("/") or call.is_wrapped:
+        return True
+    if not fnmatchcase(posixpath.basename(call.program), posixpath.basename(program)):
+        return False
+    is_comparable = arguments and not arguments.startswith(("^", '"')) and _is_literal(call)
+    return not is_comparable or fnmatchcase(" ".join(call.arguments), arguments.replace("\\", ""))

@@ -1,0 +1,46 @@
+"""Reads values from the configuration of a cluster's programs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+_PATRONI_VARIABLE: Final = re.compile(
+    r"PATRONI_(?:(POSTGRESQL|RESTAPI|ETCD3?|CONSUL|ZOOKEEPER|RAFT)_(\w+)|(NAME|SCOPE))"
+)
+
+
+def dig(document: object, *path: str) -> Any:
+    """Return the value at a path of keys, or None."""
+    for key in path:
+        document = document.get(key) if isinstance(document, Mapping) else None
+    return document
+
+
+def assignments(text: str, section: str = "") -> Iterator[tuple[str, str, str]]:
+    """Yield the section (as ``name.``), the name and the value of each ``name = value`` line.
+
+    A line that does not parse is skipped, because the program itself will report it.
+    """
+    for line in map(str.strip, text.splitlines()):
+        if header := re.match(r"\[(\w+)\]", line):
+            section = f"{header[1]}."
+        elif entry := re.match(r"([%\w*.-]+)\s*=?\s*(?:'((?:[^']|'')*)'|([^#]*))", line):
+            name = entry[1] if section == "databases." else entry[1].lower()
+            yield section, name, (entry[2] or entry[3] or "").strip()
+
+
+def with_variables(document: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
+    """Return Patroni's configuration with the names, addresses and paths that its variables override."""
+    settings = dict(document)
+    for name, value in variables.items():
+        if not value or not (setting := _PATRONI_VARIABLE.fullmatch(name)):
+            continue
+        section, key, top = (part.lower() for part in setting.groups(""))
+        if top:
+            settings[top] = value
+        else:
+            written = settings.get(section)
+            settings[section] = {**(written if isinstance(written, Mapping) else {}), key: value}
+    return settings

@@ -1,0 +1,81 @@
+"""The shell scripts that copy a host's files. They only read."""
+
+from __future__ import annotations
+
+from typing import Final
+
+_FUNCTIONS: Final = r"""
+copy() {
+  if [ ! -e "$1" ]; then case $(ls -d "$1" 2>&1) in *'Permission denied') record denied "$1";; esac
+  elif [ ! -f "$1" ]; then :
+  elif [ ! -r "$1" ]; then record denied "$1"
+  elif [ -n "$(find -H "$1" -size +2048)" ]; then record omitted "$1"; echo 'it is larger than 1 MiB'
+  elif od -An -tx1 -N512 "$1" | grep -q ' 00'; then record omitted "$1"; echo 'it is not text'
+  elif grep -q 'BEGIN.*PRIVATE KEY' "$1"; then record omitted "$1"; echo 'it holds a private key'
+  else
+    [ -x "$1" ] && record executable "$1"
+    [ -e "${1%/*}/PG_VERSION" ] && record data "$1"
+    record file "$1"; cat "$1"
+  fi
+}
+list() {
+  for top; do
+    if [ -d "$top" ] && [ ! -r "$top" ]; then record denied "$top"; fi
+    find -L "$top" -type f | while IFS= read -r path; do record path "$path"; done
+  done
+}
+"""
+SURVEY: Final = (
+    _FUNCTIONS
+    + r"""
+record fact hosts; cat /etc/hosts
+record fact homes; grep -E '^(root|postgres|pgpool|pgbouncer|repmgr|patroni):' /etc/passwd | cut -d: -f6
+record fact commands; ls -d /usr/local/bin/* /usr/local/sbin/*
+ps -A -o args= | grep -q '^postgres: .*wal *writer' && record fact primary
+ps -A -o args= | grep -q '^postgres: .*wal *sender' && record fact sender
+[ -e /dev/watchdog ] && record fact watchdog
+list /etc/patroni* /etc/etcd* /etc/consul* /etc/zookeeper/conf /etc/postgresql /etc/repmgr* /etc/pgpool* /etc/confd \
+  /etc/pgbouncer /etc/haproxy /etc/keepalived /etc/vip-manager* /etc/pgbackrest* /etc/sysctl.d /etc/sysctl.conf \
+  /etc/default/vip-manager* /etc/default/etcd /etc/default/repmgrd /etc/first-boot.sh /var/lib/zookeeper/myid
+for top in /etc /usr/local/lib /usr/lib; do
+  for path in "$top"/systemd/system/*.service.d/*.conf; do record drop-in "$path"; done
+done
+"""
+)
+READ: Final = _FUNCTIONS + 'for path; do copy "$path"; done'
+# A lab has the distribution's own commands, so those are not copied.
+READ_SCRIPTS: Final = (
+    _FUNCTIONS
+    + r"""
+is_packaged() {
+  if command -v dpkg-query >/dev/null; then dpkg-query -S "$(realpath "$1")" || dpkg-query -S "${1#/usr}" ||
+    dpkg-query -S "/usr${1#/usr}"
+  elif command -v rpm >/dev/null; then rpm -qf "$1"; fi >/dev/null
+}
+for path; do
+  [ -f "$path" ] && [ -s "$path" ] || continue
+  if [ "$(dd if="$path" bs=2 count=1)" = '#!' ]; then
+    case $path in /bin/*|/sbin/*|/usr/bin/*|/usr/sbin/*) is_packaged "$path" && continue;; esac
+    copy "$path"
+  else case $path in
+    /usr/local/*|/usr/libexec/*) copy "$path";;
+    /bin/*|/sbin/*|/lib*|/usr/*) ;;
+    *) if [ -x "$path" ]; then copy "$path"
+       else record omitted "$path"; echo 'it is neither a script nor a known kind of configuration'; fi;;
+  esac; fi
+done
+"""
+)
+LIST: Final = _FUNCTIONS + 'list "$@"'
+RESOLVE: Final = (
+    'record fact hosts; for name; do echo "$(getent ahostsv4 "$name" | sed "s/ .*//;q") $name" & done; wait'
+)
+VERSIONS: Final = r"""
+for program; do
+  case $program in *haproxy) flag=-v;; *) flag=--version;; esac
+  command -v "$program" >/dev/null && { record version "${program##*/}"; timeout 20 "$program" $flag 2>&1 | sed q; }
+done
+"""
+LIVE: Final = r"""
+record fact live; cat "$1/patroni.dynamic.json" || PATH="$PATH:$3" timeout 20 patronictl -c "$2" show-config
+"""

@@ -1,0 +1,88 @@
+"""Decides, from what was observed, which of a host's services a lab starts, and which a reboot does."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.plugins._deployment.facts.model import UnitFact
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+
+_DEFAULT_UNITS: Final = {"pgpool": "pgpool2"}
+_OWN_POSTGRES: Final = "postgresql-by-hand"
+
+
+@dataclass(slots=True)
+class Startup:
+    """Names of units.
+
+    Attributes:
+        enabled: Those that start at boot.
+        stopped: Those of them that were not running.
+        by_hand: Those that were running without being enabled. An enabled unit may still start them.
+        units: The text of a unit, by its path, for a server that was started without one.
+    """
+
+    enabled: list[str] = field(default_factory=list)
+    stopped: list[str] = field(default_factory=list)
+    by_hand: list[str] = field(default_factory=list)
+    units: dict[str, str] = field(default_factory=dict)
+
+
+def startup_of(host: LiveHost) -> Startup:
+    """Return a host's services. One that its condition or its own switch keeps from running is left out."""
+    facts, startup = host.facts, Startup()
+    running = {unit.name for unit in facts.units if unit.state == "running"}
+    for service in filter(lambda one: _lacks_unit(host, one), host.services):
+        if unit := _usual_unit(host, service):
+            running.add(unit.name)
+        else:
+            startup.by_hand.append(_supplied_unit(service, startup))
+    for unit in facts.units:
+        # Debian's postgresql.service exits once it has started the units of the clusters.
+        is_done = unit.state == "exited" and (not unit.program or facts.runs(unit.program))
+        if unit.name in running or is_done:
+            (startup.enabled if unit.is_enabled else startup.by_hand).append(unit.name)
+        elif unit.is_enabled and unit.state in ("stopped", "failed"):
+            startup.enabled.append(unit.name)
+            startup.stopped.append(unit.name)
+    return startup
+
+
+def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
+    """Return whether a program was started outside its unit, as with ``pg_ctl start`` or ``repmgrd -d``."""
+    program = service.fact.program
+    if program == "postgres" and host.facts.runs("patroni"):
+        return False
+    if program == "postgres" and any(
+        one.program == "patroni" and one.is_enabled and one.state in ("stopped", "failed")
+        for one in host.facts.units
+    ):
+        return False  # its Patroni has died, and only Patroni could build it in a lab
+    return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)
+
+
+def _usual_unit(host: LiveHost, service: LiveService) -> UnitFact | None:
+    def rank(unit: UnitFact) -> tuple[bool, bool]:
+        instance = unit.name.partition("@")[2].replace("-", "/", 1)
+        return bool(instance) and instance in " ".join(service.argv), unit.is_enabled
+
+    has_instances = any(unit.name.startswith("postgresql@") for unit in host.facts.units)
+    units = [
+        unit
+        for unit in host.facts.units
+        if unit.program == service.fact.program and not (has_instances and unit.name == "postgresql")
+    ]
+    return max(units, key=rank, default=None)
+
+
+def _supplied_unit(service: LiveService, startup: Startup) -> str:
+    program = service.fact.program
+    if program != "postgres":
+        return _DEFAULT_UNITS.get(program, program)
+    command = shlex.join([service.executable or "postgres", "-D", service.directory, *service.argv[1:]])
+    startup.units[f"/etc/systemd/system/{_OWN_POSTGRES}.service"] = (
+        f"[Service]\nUser={service.fact.user}\nKillSignal=SIGINT\nKillMode=mixed\nExecStart={command}\n"
+    )
+    return _OWN_POSTGRES

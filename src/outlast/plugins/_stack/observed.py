@@ -1,0 +1,93 @@
+"""Applies what ``collect`` observed on the running hosts to the review and to the lab."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from outlast.history._review import ReviewItem
+from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
+from outlast.plugins._stack.model import HostFile, Stack
+
+if TYPE_CHECKING:
+    from outlast.plugins._deployment.facts.checks import FactProblem
+
+
+def _problems(stack: Stack) -> list[FactProblem]:
+    if stack.observed is None:
+        return []
+    from outlast.plugins._deployment.facts.checks import problems_of  # here: it loads the review
+
+    return problems_of(stack.observed.hosts)
+
+
+def review_facts(stack: Stack) -> Iterator[ReviewItem]:
+    """Yield what was wrong on the hosts. Editing the copied files does not change that."""
+    for problem in _problems(stack):
+        yield ReviewItem(
+            file=str(Path(stack.origin, FACTS_FILE)),
+            line=None,
+            severity="error" if problem.is_error else "warning",
+            summary=problem.text("summary"),
+            consequence=problem.text("consequence"),
+            correction=problem.text("correction") + " Then collect again." * problem.is_error,
+            rule=problem.rule,
+        )
+
+
+def note_errors(stack: Stack) -> None:
+    """Keep every drill from passing while the hosts have an error.
+
+    Even an error that the lab reproduces may not show, such as when the lab chooses another synchronous standby.
+    """
+    for problem in (one for one in _problems(stack) if one.is_error):
+        stack.differ(
+            str(Path(stack.origin, FACTS_FILE)), problem.text("summary"), "a lab may not show its effect"
+        )
+
+
+def withhold_programs(stack: Stack) -> None:
+    """Make the programs that a service could not run fail in the lab too."""
+    for host in stack.hosts:
+        observed = stack.observed.host(host.name) if stack.observed else None
+        for one in observed.permissions if observed else ():
+            if one.use == "run" and one.problem and one.target.startswith("/") and one.needed_by[:1] != "/":
+                host.files[one.target] = replace(
+                    host.files.get(one.target, HostFile(b"")), is_executable=False
+                )
+
+
+def unobserved(stack: Stack) -> str:
+    """Return what the lab had to assume about the user's hosts, or ""."""
+    if stack.observed is None:
+        return "the running hosts, with their services, permissions, firewalls and role settings"
+    hosts: dict[str, list[str]] = {}
+    for host in stack.hosts:
+        facts = stack.observed.host(host.name)
+        for subject in facts.unobserved if facts else ["anything but the files"]:
+            hosts.setdefault(subject, []).append(host.name)
+    return "; ".join(f"{subject} ({', '.join(names)})" for subject, names in hosts.items())
+
+
+def _primary(stack: Stack) -> ServerFact | None:
+    facts = stack.observed.host(stack.hosts[0].name) if stack.observed and stack.hosts else None
+    return facts.server if facts else None
+
+
+def role_settings(stack: Stack) -> list[RoleSetting]:
+    """Return the settings of the primary's roles and databases."""
+    return server.role_settings if (server := _primary(stack)) else []
+
+
+def application_roles(stack: Stack) -> list[str]:
+    """Return the roles that the workload could stand for. One with its own synchronous_commit comes first."""
+    if (server := _primary(stack)) is None:
+        return []
+    weakened = [
+        one.role
+        for one in server.role_settings
+        if one.name == "synchronous_commit" and one.value.lower() in ("off", "false", "no", "0", "local")
+    ]
+    return [*weakened, *server.application_roles]
