@@ -12,6 +12,8 @@ from outlast.cli.console import Reporter
 from outlast.cli.options import json_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts.checks import problems_of
+from outlast.plugins._deployment.facts.model import unobserved_line
 from outlast.plugins._stack.collect.output import collect_hosts
 
 
@@ -32,7 +34,7 @@ from outlast.plugins._stack.collect.output import collect_hosts
 async def collect(
     hosts: tuple[str, ...], out: Path, sudo: bool, ssh_config: str | None, as_json: bool
 ) -> None:
-    """Copy a cluster's configuration, units and scripts over SSH, for a lab to run. Nothing changes on the hosts.
+    """Observe a running cluster over SSH, and copy its files for a lab to run. Nothing changes on the hosts.
 
     HOST is a name, USER@NAME or ssh://USER@NAME:PORT. Data and private keys are not copied, and passwords are replaced.
     """
@@ -42,12 +44,23 @@ async def collect(
         found, notes = await collect_hosts(
             [MachineAccess(host, sudo=sudo, ssh_options=options) for host in hosts], out
         )
+    problems = problems_of([host.live.facts for host in found])
     if as_json:
         print_json(
             {
                 "directory": str(out),
                 "hosts": {host.name: [*sorted(host.files)] for host in found},
                 "notes": [*notes],
+                "problems": [
+                    {
+                        "host": one.host,
+                        "severity": one.severity,
+                        "rule": one.rule,
+                        "summary": one.text("summary"),
+                    }
+                    for one in problems
+                ],
+                "unobserved": {host.name: [*host.live.facts.unobserved] for host in found},
             }
         )
         return
@@ -55,7 +68,12 @@ async def collect(
         say(f"{host.name}: {len(host.files)} files{' (primary)' if 'primary' in host.facts else ''}")
     for note in notes:
         say(f"note: {note}")
+    if subjects := unobserved_line({host.name: host.live.facts.unobserved for host in found}):
+        say(f"not observed: {subjects}")
+    for problem in problems:
+        say(f"{problem.severity}: {problem.text('summary')}")
     say(f"wrote {out}; recognised passwords were replaced, but read the files before you share them")
+    say(f"review it with: outlast assess {shlex.quote(str(out))} --review-only")
     say(f"test it with: outlast drill primary-power-off --system {shlex.quote(str(out))}")
 
 

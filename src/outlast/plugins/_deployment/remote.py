@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 import secrets
 import shlex
+import signal
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from outlast.errors import HostError, UnavailableError
-from outlast.hosts.attached.transport import MachineAccess
+from outlast.hosts.attached.transport import DOCKER, MachineAccess
 from outlast.plugins._deployment.local import output_of
+from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 90.0
+LOGIN_TIMEOUT_S: Final = 10.0
 Records = defaultdict[str, dict[str, str]]
 """Texts by kind and name. A script starts one with ``record KIND NAME``."""
 
@@ -55,6 +64,45 @@ async def ask(
             f"cannot read {access.via}: the script did not finish", hint="log in as a user with a shell"
         )
     return records
+
+
+@asynccontextmanager
+async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator[list[MachineAccess]]:
+    """Yield accesses whose scripts share one SSH login for each host, because a login costs more than a script."""
+    async with AsyncExitStack() as stack:
+        directory = Path(stack.enter_context(TemporaryDirectory(prefix="outlast-ssh-")))
+        yield await asyncio.gather(
+            *(_shared(access, directory / str(number), stack) for number, access in enumerate(accesses))
+        )
+
+
+async def _shared(access: MachineAccess, socket: Path, stack: AsyncExitStack) -> MachineAccess:
+    """Return the access unchanged if the login fails. Its first script then reports why."""
+    if not isinstance(access.via, str) or access.via.startswith(DOCKER):
+        return access
+    options = ["-S", str(socket), *access.ssh_options]
+    master = replace(access, sudo=False, ssh_options=["-M", "-oControlPersist=no", *options])
+    pipe = asyncio.subprocess.PIPE
+    with suppress(OSError, TimeoutError, ValueError):
+        # cat ends the login when this process closes its input, even by dying.
+        process = await asyncio.create_subprocess_exec(
+            *master.command(["sh", "-c", "echo; exec cat"]),
+            stdin=pipe,
+            stdout=pipe,
+            stderr=asyncio.subprocess.DEVNULL,
+            start_new_session=True,
+        )
+        stack.push_async_callback(_end, process)
+        assert process.stdout is not None
+        if await asyncio.wait_for(process.stdout.readline(), scaled(LOGIN_TIMEOUT_S)) and socket.exists():
+            return replace(access, ssh_options=["-oControlMaster=no", *options])
+    return access
+
+
+async def _end(process: asyncio.subprocess.Process) -> None:
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    await process.wait()
 
 
 def encoded(text: str) -> bytes:

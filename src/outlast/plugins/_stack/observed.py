@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
+from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact, unobserved_line
 from outlast.plugins._stack.model import HostFile, Stack
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
         yield ReviewItem(
             file=str(Path(stack.origin, FACTS_FILE)),
             line=None,
-            severity="error" if problem.is_error else "warning",
+            severity=problem.severity,
             summary=problem.text("summary"),
             consequence=problem.text("consequence"),
             correction=problem.text("correction") + " Then collect again." * problem.is_error,
@@ -63,12 +63,8 @@ def unobserved(stack: Stack) -> str:
     """Return what the lab had to assume about the user's hosts, or ""."""
     if stack.observed is None:
         return "the running hosts, with their services, permissions, firewalls and role settings"
-    hosts: dict[str, list[str]] = {}
-    for host in stack.hosts:
-        facts = stack.observed.host(host.name)
-        for subject in facts.unobserved if facts else ["anything but the files"]:
-            hosts.setdefault(subject, []).append(host.name)
-    return "; ".join(f"{subject} ({', '.join(names)})" for subject, names in hosts.items())
+    subjects = {host.name: ["the running host"] for host in stack.hosts}
+    return unobserved_line(subjects | {host.name: host.unobserved for host in stack.observed.hosts})
 
 
 def _primary(stack: Stack) -> ServerFact | None:

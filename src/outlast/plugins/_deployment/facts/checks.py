@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from outlast.plugins._deployment.facts.model import ObservedHost, RoleSetting, ServerFact
 from outlast.plugins.postgres._review.model import shipped
@@ -32,6 +32,11 @@ class FactProblem:
         """Return its ``summary``, ``consequence`` or ``correction``."""
         text = str(self._entry(key)).format(host=self.host, **self.words)
         return "".join(filter(str.isprintable, text))
+
+    @property
+    def severity(self) -> Literal["error", "warning"]:
+        """As in a review."""
+        return "error" if self.is_error else "warning"
 
     @property
     def is_error(self) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
@@ -268,6 +269,15 @@ class ClusterFacts:
     def host(self, name: str) -> ObservedHost | None:
         """Return a host's facts, or None if it was not observed."""
         return next((one for one in self.hosts if one.name == name), None)
+
+
+def unobserved_line(subjects: Mapping[str, Sequence[str]]) -> str:
+    """Return one line that names each subject once, with its hosts. subjects: by host."""
+    hosts: dict[str, list[str]] = {}
+    for host, own in subjects.items():
+        for subject in own:
+            hosts.setdefault(subject, []).append(host)
+    return "; ".join(f"{subject} ({', '.join(names)})" for subject, names in hosts.items())
 
 
 @dataclass(slots=True)

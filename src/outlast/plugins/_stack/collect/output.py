@@ -13,7 +13,7 @@ from outlast.history._lab_differences import LabDifference, described
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._deployment.facts.model import FACTS_FILE, ClusterFacts, dump_facts
 from outlast.plugins._deployment.facts.observe import observe, survey_hosts, together
-from outlast.plugins._deployment.remote import encoded
+from outlast.plugins._deployment.remote import encoded, shared_connections
 from outlast.plugins._stack.collect.addresses import hosts_file
 from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.collect.passwords import Passwords
@@ -30,9 +30,11 @@ async def collect_hosts(
         raise ConfigError(f"{out} already exists", hint="name a new directory with --out")
     try:
         with tempfile.TemporaryDirectory(prefix=".collect-", dir=out.parent) as temporary:
-            (hosts, observed), staging = await _read(accesses), Path(temporary, "out")
+            staging = Path(temporary, "out")
             staging.mkdir(mode=0o700)
-            notes = await _write(hosts, observed, staging)
+            async with shared_connections(accesses) as shared:
+                hosts, observed = await _read(shared)
+                notes = await _write(hosts, observed, staging)
             read_directory(str(staging))
             staging.rename(out)
     except OSError as error:
