@@ -9,6 +9,7 @@ import pytest
 from outlast.errors import ConfigError, HostError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect.output import collect_hosts
+from outlast.plugins._stack.directory import read_directory
 
 pytestmark = pytest.mark.lab
 
@@ -129,3 +130,18 @@ async def test_a_disabled_service_stays_disabled_and_unread_settings_are_a_diffe
     await collect_hosts([access], out)
     assert (out / "db1/etc/outlast/started-by-hand").read_text() == "ha\n"
     assert "Patroni's live settings" in (out / "differences.jsonl").read_text()
+
+
+async def test_an_enabled_service_that_is_stopped_is_recorded_as_stopped(tmp_path: Path) -> None:
+    access, out = host(tmp_path, 1), tmp_path / "out"
+    (tmp_path / "db1/usr/local/bin/systemctl").write_text(SYSTEMCTL.format(ha="enabled inactive"))
+    await collect_hosts([access], out)
+    assert (out / "db1/etc/outlast/stopped").read_text() == "ha\n"
+    assert (out / "db1/srv/ha.yml").exists()
+
+
+async def test_a_host_with_a_prefix_of_32_leaves_the_lab_room(tmp_path: Path) -> None:
+    access, out = host(tmp_path, 1), tmp_path / "out"
+    (tmp_path / "db1/usr/local/bin/ip").write_text("#!/bin/sh\necho '2: ens4 inet 192.0.2.1/32'\n")
+    await collect_hosts([access], out)
+    assert [str(one) for one in read_directory(str(out)).hosts[0].addresses] == ["192.0.2.1/24"]

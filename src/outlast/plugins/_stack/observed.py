@@ -35,6 +35,14 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
             correction=problem.text("correction") + " Then collect again." * problem.is_error,
             rule=problem.rule,
         )
+    if stack.observed and (subjects := unobserved(stack)):
+        yield ReviewItem(
+            file=str(Path(stack.origin, FACTS_FILE)),
+            line=None,
+            severity="note",
+            summary=f"Not observed: {subjects}",
+            rule="not-observed",
+        )
 
 
 def note_errors(stack: Stack) -> None:

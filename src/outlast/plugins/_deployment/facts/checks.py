@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from outlast.plugins._deployment.facts.model import ObservedHost, RoleSetting, ServerFact
+from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
 from outlast.plugins.postgres._review.model import shipped
 
 MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
@@ -123,6 +123,8 @@ def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fa
                 "watchdog-unusable", host.name, {"device": watchdog.device, "problem": watchdog.problem}
             )
             return
+        if _is_primary(host) and host.manager and not host.manager.is_paused and not watchdog.is_armed:
+            yield FactProblem("watchdog-not-armed", host.name)
         for unit in (one for one in hiding if one.hides_watchdog):
             yield FactProblem(
                 "watchdog-hidden", host.name, {"unit": unit.name, "directive": unit.hides_watchdog}
@@ -219,7 +221,8 @@ def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
 def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     if (server := host.server) is None or (host.manager and host.manager.is_witness):
         return
-    is_synchronous = any(one.server.settings.get("synchronous_standby_names") for one in hosts if one.server)
+    primaries = [one.server for one in hosts if one.server and _is_primary(one)]
+    is_synchronous = any(one.settings.get("synchronous_standby_names") for one in primaries)
     for name, value in server.settings.items():
         is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)
         if is_weak or (name, value) == ("fsync", "off"):
@@ -238,6 +241,13 @@ def _described(setting: RoleSetting) -> dict[str, str]:
 
 
 def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    if host.unlike_pooler_users:
+        yield FactProblem(
+            "pooler-users-differ", host.name, {"users": ", ".join(host.unlike_pooler_users[:5])}
+        )
+    for process in (one for one in host.processes if one.program in WITHOUT_RELOAD):
+        for path in process.changed_files:
+            yield FactProblem("file-not-loaded", host.name, {"program": process.program, "path": path})
     for one in host.disabled_routes:
         yield FactProblem(f"{one.program}-route-disabled", host.name, {"name": one.name, "state": one.state})
 

@@ -13,6 +13,9 @@ from outlast.errors import ConfigError
 FACTS_FILE: Final = "facts.json"
 VERSION: Final = 1
 
+WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
+"""The programs whose processes read their configuration only when they start."""
+
 UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
 """``exited``: systemd calls the unit active, but it has no process. ``skipped``: its condition is not met."""
 
@@ -51,6 +54,7 @@ class ProcessFact:
     Attributes:
         unit: "" if no service started it.
         files: The configuration files that it reads.
+        changed_files: Those that were changed after it started, or after HAProxy's last reload.
         version: What the running program reports, or "".
         dialled_ports: The ports on other hosts that its configuration names.
     """
@@ -59,6 +63,7 @@ class ProcessFact:
     user: str
     unit: str
     files: list[str] = field(default_factory=list)
+    changed_files: list[str] = field(default_factory=list)
     version: str = ""
     listeners: list[ListenerFact] = field(default_factory=list)
     dialled_ports: list[int] = field(default_factory=list)
@@ -231,6 +236,8 @@ class ObservedHost:
     Attributes:
         addresses: Its IPv4 addresses, each with its prefix.
         virtual_addresses: Those that its keepalived may hold.
+        unlike_pooler_users: The users whom the primary's PgBouncer lists, and this one's lacks or lists with
+            another password.
         unobserved: What could not be observed.
     """
 
@@ -248,6 +255,7 @@ class ObservedHost:
     manager: ManagerFact | None = None
     quorum: QuorumFact | None = None
     disabled_routes: list[DisabledRoute] = field(default_factory=list)
+    unlike_pooler_users: list[str] = field(default_factory=list)
     unobserved: list[str] = field(default_factory=list)
 
     def runs(self, *programs: str) -> bool:

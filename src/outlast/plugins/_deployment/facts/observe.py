@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from outlast.errors import ConfigError, OutlastError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._deployment.facts import managers, network, permissions, proxies
-from outlast.plugins._deployment.facts.model import ClusterFacts
+from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ClusterFacts
 from outlast.plugins._deployment.facts.server import ServerSession, auth_function_name
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
 from outlast.plugins._deployment.remote import printable
@@ -58,6 +58,7 @@ async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
     await together(network.observe_ports(host, hosts) for host in hosts)
     for host, own in zip(hosts, logins, strict=True):  # in turn, because each login takes a WAL sender
         await network.observe_logins(host, own, hosts)
+    await proxies.compare_pooler_users(hosts)
     for host in hosts:
         host.facts.unobserved = list(dict.fromkeys(host.facts.unobserved))
     now = datetime.now(UTC).isoformat(timespec="seconds")
@@ -87,6 +88,8 @@ async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -
         if service is not host.service(program):
             host.facts.unobserved.append(f"a second {program}")
             continue
+        if service.fact.changed_files and program not in WITHOUT_RELOAD:
+            host.facts.unobserved.append(f"whether {program} has reloaded its changed configuration")
         await _observe_version(service)
         await permissions.observe_permissions(host, service, server_settings, answer.dynamic)
         if program in _STATUS:

@@ -75,7 +75,7 @@ done
 """
 _HOLDERS: Final = r"""
 [ -e "$1" ] || [ -e "/proc/$2/root$1" ] && record fact exists
-ls -l "/proc/$2/fd" | grep -qF -- "-> $1" && record fact armed
+ls -l "/proc/$2/fd" | grep -qF -e "-> $1" -e '-> /dev/watchdog' && record fact armed
 [ -c "$1" ] && for link in $(timeout 10 find /proc/[0-9]*/fd -lname '/dev/watchdog*'); do
   pid=${link#/proc/}; pid=${pid%%/*}
   [ "$pid" = "$2" ] || { record fact holder; cat "/proc/$pid/comm"; }
@@ -134,9 +134,15 @@ async def observe_permissions(
         commands = [(path, one.text) for path, text in scripts.items() for one in command_lines(text)]
         questions = []
     for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
-        fact = PermissionFact(program, service.fact.user, "sudo", call.program, sudo_calls[call], problem)
+        fact = PermissionFact(program, service.fact.user, "sudo", _shown(call), sudo_calls[call], problem)
         if fact not in host.facts.permissions:
             host.facts.permissions.append(fact)
+
+
+def _shown(call: Invocation) -> str:
+    """Most arguments are left out, because one may be a secret."""
+    has_plain_arguments = posixpath.basename(call.program) in ("systemctl", "service", "pg_ctlcluster")
+    return printable(" ".join([call.program, *(call.arguments[:3] if has_plain_arguments else ())]))
 
 
 def _about_call(call: Invocation, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:

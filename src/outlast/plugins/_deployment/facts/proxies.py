@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -88,6 +89,35 @@ async def observe_pgpool(host: LiveHost, pgpool: LiveService) -> None:
         for number, state in enumerate(states)
         if state == "down" and (name := pgpool.settings.get(f"backend_hostname{number}"))
     ]
+
+
+async def compare_pooler_users(hosts: Sequence[LiveHost]) -> None:
+    """Compare the password files of the PgBouncers that sit beside the nodes. A standby's is not in use yet."""
+    poolers = [
+        (host, pooler) for host in hosts if host.facts.server and (pooler := host.service("pgbouncer"))
+    ]
+    poolers.sort(key=lambda pair: bool(pair[0].facts.server and pair[0].facts.server.is_standby))
+    reference: dict[str, str] | None = None
+    for host, pooler in poolers:
+        path = pooler.settings.get("pgbouncer.auth_file")
+        script = '[ -r "$1" ] && { record fact users; cat "$1"; }'
+        records = await pooler.ask("PgBouncer's users", script, [path]) if path else None
+        if not records or "users" not in records["fact"]:
+            continue
+        users = dict(re.findall(r'(?m)^\s*"([^"]+)"\s+"(.*?)"(?!")', records["fact"]["users"]))
+        reference = users if reference is None else reference
+        auth_user = pooler.settings.get("pgbouncer.auth_user")
+        host.facts.unlike_pooler_users = [
+            printable(name)
+            for name, secret in reference.items()
+            if (_are_different(secret, users[name]) if name in users else auth_user in (None, name))
+        ]
+
+
+def _are_different(first: str, second: str) -> bool:
+    """A hash and a plain password may stand for the same one, so only secrets of the same form are compared."""
+    forms = {"".join(re.findall(r"^(?:md5|SCRAM-)", one)) for one in (first, second)}
+    return first != second and len(forms) == 1
 
 
 def virtual_addresses(keepalived: LiveService) -> list[str]:

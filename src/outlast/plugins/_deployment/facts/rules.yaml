@@ -74,6 +74,11 @@ watchdog-failed:
   summary: Patroni on {host} reports watchdog_failed
   consequence: Patroni refuses to promote this node.
   correction: Make the watchdog usable, and restart Patroni.
+watchdog-not-armed:
+  severity: error
+  summary: Patroni's file on the primary {host} requires a watchdog, but the running Patroni has not opened it
+  consequence: If Patroni dies or hangs, PostgreSQL goes on as a second primary.
+  correction: Switch over, and restart Patroni on {host}. A reload does not turn the watchdog on.
 watchdog-hidden:
   severity: error
   summary: Patroni on {host} requires a watchdog, but {directive} in {unit}.service denies it the device
@@ -200,6 +205,16 @@ pgbouncer-route-disabled:
   summary: The running PgBouncer on {host} has the database {name} {state}
   consequence: Clients that are sent to this PgBouncer wait or are refused.
   correction: Run RESUME or ENABLE for it in PgBouncer's console.
+pooler-users-differ:
+  severity: error
+  summary: PgBouncer's auth_file on {host} lacks the primary's entry for {users}
+  consequence: After a failover to {host}, those users cannot log in.
+  correction: Copy the entries, and reload PgBouncer.
+file-not-loaded:
+  severity: warning
+  summary: "{path} on {host} has changed since {program} read it"
+  consequence: A lab runs the changed file, but production does not.
+  correction: Check the file, and reload or restart {program}.
 pgpool-route-disabled:
   severity: error
   summary: Pgpool-II on {host} has {name} {state}

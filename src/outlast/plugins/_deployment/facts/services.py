@@ -55,6 +55,7 @@ do
   for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
   record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|PG|PATRONI_|ETCD_)'
+  record age "$pid"; ps -o etimes= -p "$pid"; ps -o etimes=,comm= --ppid "$pid" | sed -n 's/ *haproxy$//p'
   record account "$pid"; getent passwd "$(awk '/^Uid:/ { print $3 }' "/proc/$pid/status")"
   started="$started $(sed -n 's|.*/system\.slice/\(.*/\)\{0,1\}\([^/]*\)\.service.*|\2|p' "/proc/$pid/cgroup")"
 done
@@ -76,7 +77,9 @@ done
 _READ: Final = r"""
 for path; do
   for file in "$path" "$path"/*.yml "$path"/*.yaml "$path"/*.cfg "$path"/*.hcl "$path"/*.json; do
-    [ -f "$file" ] && [ -r "$file" ] && { record file "$file"; head -c 1048576 "$file"; }
+    [ -f "$file" ] && [ -r "$file" ] || continue
+    record file "$file"; head -c 1048576 "$file"
+    record age "$file"; echo $(($(date +%s) - $(stat -Lc %Y "$file")))
   done
 done
 """
@@ -95,6 +98,7 @@ class LiveService:
     Attributes:
         runner: The command that gives a shell the service's user, groups and view of the files.
         may_gain_privileges: False under ``NoNewPrivileges``, which breaks sudo.
+        age_s: How long it has run. For HAProxy, which starts a worker for each reload, that worker's time.
         texts: Its configuration files, by path.
     """
 
@@ -108,6 +112,7 @@ class LiveService:
     variables: dict[str, str]
     runner: list[str]
     may_gain_privileges: bool
+    age_s: int
     texts: dict[str, str] = field(default_factory=dict)
 
     @property
@@ -222,7 +227,12 @@ def _service(host: LiveHost, records: Records, pid: str) -> LiveService | None:
         variables={"HOME": "".join(account[5:6]) or "/"} | variables,
         runner=runner,
         may_gain_privileges=status.get("NoNewPrivs") != ["1"],
+        age_s=_youngest(part("age")),
     )
+
+
+def _youngest(ages: str) -> int:
+    return min(map(int, re.findall(r"\d{1,12}", ages)), default=0)
 
 
 def _listeners(table: str, pid: str, command: str) -> list[ListenerFact]:
@@ -293,14 +303,18 @@ def _stated_files(service: LiveService) -> list[str]:
 
 
 async def _read_configurations(host: LiveHost) -> None:
-    stated = [(one, _stated_files(one)) for one in host.services]
+    stated = [(one, _stated_files(one)) for one in host.services if one.fact.program != "postgres"]
     if not (wanted := sorted({path for _, paths in stated for path in paths})):
         return
-    texts = (await ask(host.access, _READ, wanted))["file"]
+    records = await ask(host.access, _READ, wanted)
+    texts = records["file"]
     for service, paths in stated:
         service.texts = {
             path: text for path, text in texts.items() if path in paths or posixpath.dirname(path) in paths
         }
         service.fact.files = list(service.texts)
+        service.fact.changed_files = [
+            path for path in service.texts if _youngest(records["age"].get(path, "")) + 2 < service.age_s
+        ]
         if paths and not service.texts:
             host.facts.unobserved.append(f"the configuration of the running {service.fact.program}")

@@ -1,0 +1,199 @@
+"""The facts of a real, sound cluster give no problem, and each change to them gives the right one."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from program import outlast_in_process
+
+from outlast.config import load_cluster
+from outlast.errors import ConfigError
+from outlast.history._lab_differences import described
+from outlast.plugins._deployment.facts.checks import problems_of
+from outlast.plugins._deployment.facts.model import load_facts
+from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.section import facts_of
+from outlast.plugins._stack.services import running
+
+SOUND = Path(__file__).parents[2] / "support/facts-v1.json"
+"""Three hosts with a required watchdog and strict synchronous replication. db1 is the primary."""
+EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+
+
+def facts(*changes):
+    """Return the sound document with some changes, each a path of keys followed by a value.
+
+    In a list, a key selects the first entry that has it among its values.
+    """
+    document = json.loads(SOUND.read_text())
+    for *path, key, value in changes:
+        place = document["hosts"]
+        for step in path:
+            is_list = isinstance(place, list)
+            place = next(one for one in place if step in one.values()) if is_list else place[step]
+        place[key] = value
+    return document
+
+
+def stopped(host, program, state="stopped"):
+    processes = next(one for one in facts()["hosts"] if one["name"] == host)["processes"]
+    others = [one for one in processes if one["program"] != program]
+    return [(host, "processes", others), (host, "units", program, "state", state)]
+
+
+def found(*changes):
+    problems = problems_of(load_facts(json.dumps(facts(*changes)), "facts.json").hosts)
+    assert all(one.text(key) for one in problems for key in ("summary", "consequence", "correction"))
+    return [f"{one.severity} {one.rule} {one.host}" for one in problems]
+
+
+def role(value, name="app"):
+    setting = {"role": name, "database": "", "name": "synchronous_commit", "value": value}
+    return ("db1", "server", "role_settings", [setting])
+
+
+ASYNCHRONOUS = ("db1", "server", "settings", "synchronous_standby_names", "")
+FENCE = "/usr/local/bin/fence.sh"
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ([], []),
+        (stopped("db2", "haproxy"), ["error service-stopped db2"]),
+        (stopped("db2", "patroni", "failed"), ["error service-stopped db2"]),
+        (
+            [*stopped("db3", "patroni"), ("db3", "units", "patroni", "is_enabled", False)],
+            ["error manager-absent db3"],
+        ),
+        ([("db3", "units", "etcd", "is_enabled", False)], ["warning service-not-enabled db3"]),
+        ([("db2", "units", "repmgrd", "state", "stopped")], ["warning service-unused db2"]),
+        ([("db2", "permissions", FENCE, "problem", "its mode is 700")], ["error cannot-run db2"]),
+        ([("db2", "watchdog", "problem", "it does not exist")], ["error watchdog-unusable db2"]),
+        ([("db2", "manager", "watchdog_failed", True)], ["error watchdog-failed db2"]),
+        ([("db1", "watchdog", "is_armed", False)], ["error watchdog-not-armed db1"]),
+        ([("db2", "units", "patroni", "hides_watchdog", "PrivateDevices")], ["error watchdog-hidden db2"]),
+        ([("db2", "connections", 5432, "result", "timed out")], ["error port-blocked db2"]),
+        ([("db2", "connections", 6432, "result", "refused")], ["error port-blocked db2"]),
+        ([("db2", "connections", 7000, "result", "timed out")], []),
+        ([("db3", "logins", "replication", "error", "no pg_hba.conf entry")], ["error login-refused db3"]),
+        ([("db3", "logins", "rewind", "error", "no pg_hba.conf entry")], ["warning rewind-refused db3"]),
+        ([("db1", "quorum", "members", 4)], ["error dcs-members-down db1"]),
+        ([("db1", "quorum", {"members": 5, "reachable": 4})], []),
+        ([("db1", "manager", "is_paused", True)], ["error manager-paused db1"]),
+        ([("db1", "manager", "lacks_sync_standby", True)], ["error no-sync-standby db1"]),
+        ([("db2", "manager", "barred_by", "its tag")], []),
+        (
+            [(host, "manager", "barred_by", "its tag") for host in ("db2", "db3")],
+            ["error standby-barred db2", "error standby-barred db3"],
+        ),
+        ([("db2", "server", "is_receiving", False)], ["error standby-not-streaming db2"]),
+        ([("db2", "server", "is_replay_paused", True)], ["error replay-paused db2"]),
+        ([("db2", "server", "free_bytes", 1 << 20)], ["error disk-full db2"]),
+        ([("db2", "server", "pending_restart", ["wal_level"])], ["warning pending-restart db2"]),
+        ([("db1", "server", "archiver", "is_failing", True)], ["error archiver-failing db1"]),
+        ([("db2", "server", "archiver", "is_failing", True)], []),
+        ([("db1", "server", "standbys", "db2", "flush_lag_bytes", 1 << 30)], []),
+        (
+            [("db1", "server", "standbys", host, "flush_lag_bytes", 1 << 30) for host in ("db2", "db3")],
+            ["error standbys-too-far-behind db1"],
+        ),
+        ([("db3", "server", "settings", "fsync", "off")], ["error running-not-durable db3"]),
+        ([role("off")], ["error role-not-durable db1"]),
+        ([role("local", "")], ["error role-not-durable db1"]),
+        ([role("local"), ASYNCHRONOUS], []),
+        ([role("remote_apply")], []),
+        ([("db2", "unlike_pooler_users", ["app"])], ["error pooler-users-differ db2"]),
+        (
+            [("db2", "disabled_routes", [{"program": "haproxy", "name": "primary/db3", "state": "MAINT"}])],
+            ["error haproxy-route-disabled db2"],
+        ),
+        (
+            [(host, "addresses", ["192.0.2.10/24"]) for host in ("db1", "db2", "db3")],
+            ["error virtual-address-twice db2", "error virtual-address-twice db3"],
+        ),
+    ],
+)
+def test_a_fact_is_a_problem_only_if_it_matters(changes, expected):
+    assert found(*changes) == expected
+
+
+def test_a_repmgrd_that_runs_nowhere_is_an_error_where_postgresql_loads_repmgr():
+    changes = [
+        change
+        for host in ("db1", "db2", "db3")
+        for change in (
+            *stopped(host, "patroni", "skipped"),
+            (host, "manager", None),
+            (host, "server", "settings", "shared_preload_libraries", "repmgr"),
+        )
+    ]
+    assert found(*changes) == [f"error service-stopped db{number}" for number in (1, 2, 3)]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ('{"version": 2}', "format version 2"),
+        ('{"observed_at": "", "hosts": [{"name": 1}]}', "hosts.0.name"),
+        ('{"observed_at": "', "Invalid JSON"),
+    ],
+)
+def test_a_newer_or_damaged_file_is_refused(text, message):
+    with pytest.raises(ConfigError, match=message):
+        load_facts(text, "facts.json")
+
+
+@pytest.fixture
+def collected(tmp_path):
+    def make(*changes):
+        prod = shutil.copytree(EXAMPLE, tmp_path / "prod")
+        (prod / "facts.json").write_text(json.dumps(facts(*changes)))
+        return prod
+
+    return make
+
+
+def test_an_error_on_a_host_fails_the_review_and_keeps_a_drill_from_passing(collected):
+    prod = collected(("db2", "connections", 5432, "result", "timed out"))
+    review = outlast_in_process("assess", str(prod), "--review-only", "--json")
+    (error,) = (one for one in review.json["review"] if one["severity"] == "error")
+    assert (review.code, error["rule"]) == (1, "port-blocked") and error["summary"].startswith("db2 cannot")
+    spec = load_cluster(prod)
+    assert ["db2 cannot reach" in line for line in described(spec.differences)] == [True]
+    assert facts_of(spec)["gap"] == ""  # so a failure in the lab still counts
+
+
+def test_a_script_that_could_not_run_cannot_run_in_the_lab(collected):
+    script = "/etc/patroni/role-change.sh"
+    prod = collected(
+        ("db2", "permissions", FENCE, "problem", "its mode is 700"),
+        ("db2", "permissions", FENCE, "target", script),
+    )
+    assert [host.files[script].is_executable for host in read_stack([str(prod)]).hosts] == [True, False, True]
+
+
+def test_a_required_watchdog_is_not_supplied_where_the_directory_says_which_hosts_have_one(tmp_path):
+    prod = shutil.copytree(EXAMPLE, tmp_path / "prod")
+    assert ["/dev/watchdog" in host.files for host in read_stack([str(prod)]).hosts] == [True] * 3
+    (prod / "db1/dev").mkdir()
+    (prod / "db1/dev/watchdog").touch()
+    assert ["/dev/watchdog" in host.files for host in read_stack([str(prod)]).hosts] == [True, False, False]
+
+
+def test_a_stopped_service_does_not_run_in_a_new_lab(collected):
+    prod = collected()
+    (prod / "db2/etc/outlast").mkdir()
+    (prod / "db2/etc/outlast/stopped").write_text("haproxy\n")
+    assert [one.host.name for one in running(read_stack([str(prod)]), "haproxy")] == ["db1", "db3"]
+
+
+def test_the_workload_takes_the_role_that_weakens_its_commits(collected):
+    prod = collected(role("off", "app"), ("db1", "server", "application_roles", ["reports", "app"]))
+    assert load_cluster(prod).user == "app"
+
+
+def test_each_unobserved_subject_is_named_once(collected):
+    prod = collected(*((host, "unobserved", ["etcd's members"]) for host in ("db1", "db3")))
+    assert facts_of(load_cluster(prod))["unobserved"] == "etcd's members (db1, db3)"

@@ -1,0 +1,49 @@
+"""The commands in a script are found, and judged by the output of ``sudo -l``."""
+
+import pytest
+
+from outlast.plugins._deployment.commands import Invocation, invocations
+from outlast.plugins._deployment.facts.sudo import sudo_problem
+
+LISTING = """Matching Defaults entries for postgres on db1:
+    env_reset, {defaults}
+
+User postgres may run the following commands on db1:
+    (root) NOPASSWD: /usr/sbin/ip addr *, /usr/bin/systemctl reload pgbouncer, PASSWD: /usr/bin/killall, /bin/kill
+    (root) /usr/bin/systemctl stop haproxy
+"""
+
+
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        ("/opt/fence.sh %n > /tmp/log", [("/opt/fence.sh", ("%n",), "", False)]),
+        ("bash /opt/fence.sh", [("/opt/fence.sh", (), "", True)]),
+        ("if sudo -n -u etcd /bin/ls; then exit; fi", [("/bin/ls", (), "etcd", False)]),
+        ("sudo sh -c 'ip a && true'", [("ip", ("a",), "root", True), ("true", (), "root", True)]),
+        ("ssh db2 sudo reboot", [("ssh", ("db2", "sudo", "reboot"), "", False)]),
+        ("$PROGRAM start", []),
+    ],
+)
+def test_a_command_is_split_into_its_programs(command, expected):
+    assert list(invocations(command)) == [Invocation(*one) for one in expected]
+
+
+@pytest.mark.parametrize(
+    ("command", "defaults", "expected"),
+    [
+        ("sudo ip addr add $VIP dev eth0", "", ""),
+        ("sudo systemctl reload pgbouncer", "", ""),
+        ("sudo systemctl $VERB pgbouncer", "", ""),
+        ("sudo systemctl restart pgbouncer", "", "no sudo rule allows it"),
+        ("sudo arping $VIP", "", "no sudo rule allows it"),
+        ("sudo systemctl stop haproxy", "", "sudo asks for a password"),
+        ("sudo kill $PID", "", "sudo asks for a password"),
+        ("sudo kill $PID", "!authenticate", ""),
+        ("sudo ip addr show", "requiretty", "sudo's requiretty is on, and a service has no terminal"),
+        ("sudo ip addr show", "requiretty, !requiretty", ""),
+    ],
+)
+def test_a_sudo_command_needs_a_rule_without_a_password(command, defaults, expected):
+    (call,) = invocations(command)
+    assert sudo_problem(LISTING.format(defaults=defaults), call, is_refused=False) == expected
