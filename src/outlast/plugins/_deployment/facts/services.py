@@ -132,8 +132,10 @@ class LiveService:
         for path, text in self.texts.items():
             with suppress(ConfigError):  # the review reports it
                 for key, value in Source(path, text).yaml([]).data.items():
-                    are_sections = isinstance(value, Mapping) and isinstance(merged.get(key), Mapping)
-                    merged[key] = {**merged[key], **value} if are_sections else value
+                    if isinstance(value, Mapping) and isinstance(merged.get(key), Mapping):
+                        merged[key] = {**merged[key], **value}
+                    else:
+                        merged[key] = value
         return with_variables(merged, self.variables)
 
     async def ask(self, subject: str, script: str, arguments: Iterable[str] = ()) -> Records | None:
