@@ -1,0 +1,5 @@
+"""Finds the secrets in collected files and replaces them. Everything else must stay, because the copy has to run."""
+
+from outlast.plugins._stack.collect.passwords.replacement import Passwords
+
+__all__ = ["Passwords"]

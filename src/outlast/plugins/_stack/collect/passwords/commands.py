@@ -1,0 +1,158 @@
+"""Finds the passwords that commands take in short options or on standard input."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from outlast.plugins._stack.collect.passwords import values
+from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+
+_MAX_ARGUMENTS: Final = 100
+
+
+class _PasswordOption(NamedTuple):
+    """The options in which some programs take a password.
+
+    Attributes:
+        after_user: What separates the user from the password, if the option takes both.
+        is_attached: The password must follow without a space; otherwise, the program asks for it.
+    """
+
+    programs: str
+    options: tuple[str, ...]
+    after_user: str = ""
+    is_attached: bool = False
+
+
+class _Argument(NamedTuple):
+    """A word of a command. In ``-p'x'``, the option is -p and the place is that of the x."""
+
+    place: Place
+    option: str
+
+
+_OPTIONS: Final = (
+    _PasswordOption(r"ipmitool|ipmi(?:_\w+)?|ipmiutil", ("-P", "-k", "-y")),
+    _PasswordOption(r"ipmipower|ipmi-(?:chassis|power|sensors|raw)|bmc-\w+", ("-p", "-k")),
+    _PasswordOption(r"fence_\w+|racadm|ilorest|mongo\w*|rabbitmqadmin|(?:docker|podman|az) login", ("-p",)),
+    _PasswordOption(r"mysql\w*|mariadb[\w-]*|7za?", ("-p",), is_attached=True),
+    _PasswordOption(r"(?:redis|valkey)-cli", ("-a",)),
+    _PasswordOption(r"ldap(?:search|modify|add|delete|whoami|passwd)", ("-w",)),
+    _PasswordOption(r"snmp(?:get|set|walk|trap|inform|bulk\w+)", ("-c", "-A", "-X")),
+    _PasswordOption(r"mosquitto_[ps]ub|sqlcmd|zip|unzip", ("-P",)),
+    _PasswordOption(r"swaks", ("-ap",)),
+    _PasswordOption(r"sendemail", ("-xp",)),
+    _PasswordOption(r"openssl (?:enc|aes[\w-]+)", ("-k", "-K")),
+    _PasswordOption(r"curl|etcdctl", ("-u", "-U", "--user", "--username", "--proxy-user"), after_user=":"),
+    _PasswordOption(r"lftp", ("-u",), after_user=","),
+    _PasswordOption(r"smbclient|rpcclient|net rpc", ("-U", "--user"), after_user="%"),
+)
+_GAP: Final = re.compile(r"(?:[ \t]|\\\n|,\s*+)++")
+_OPTION_NAME: Final = re.compile(r"""--?[\w-]++=?(?=\\?['"])""")
+_SSHPASS: Final = re.compile(r"""(?i)\bsshpass\}?["',]*+(?:\s++-v)?[\s\\]++["']?-p(?:["'],)?[ \t]*+""")
+_AFTER_USER_OPTION: Final = re.compile(r"""[\s"']-[uUl] ?[^\s-]\S{,80}+ +-[pP] *+""")
+_READS_PASSWORD: Final = re.compile(
+    r"\bsudo(?: +-[ugp] +\S{1,80}+| +-[\w-]{1,20}+){,5}? +(?:-[a-zA-Z]{,4}S[a-zA-Z]{,4}|--stdin)\b"
+    r"|(?<![\w.-])(?:(?P<logins>chpasswd)|(?<!/etc/)(?:smb)?passwd|kinit|cryptsetup)(?![\w./-])"
+    r"|--password-stdin|--passphrase-fd"
+)
+_PRINT: Final = re.compile(r"""\b(?:echo(?: +-[neE]+)*+|printf(?: +["']?%s(?:\\+n)?["']?(?= +[^|\s]))?) +""")
+
+
+def in_options(file: SourceFile) -> Iterator[Place]:
+    """Yield the passwords in options. The same option of another program may be a port or a flag."""
+    for known in _OPTIONS:
+        position = 0
+        for program in re.finditer(
+            rf"""(?i)(?<![\w.-])(?:{known.programs})\}}?(?:["']|=["']?|(?=\s))""", file.text
+        ):
+            if program.start() >= position:
+                arguments = _arguments(file, program.end())
+                position = arguments[-1].place.end if arguments else position
+                yield from _passwords(file, known, arguments)
+    for option in _SSHPASS.finditer(file.text):
+        if word := file.word(option.end(), ";&|)"):
+            yield word[0]
+    for option in _AFTER_USER_OPTION.finditer(file.text):
+        if (word := file.word(option.end(), ";&|)")) and values.is_like_password(word[0].value):
+            yield word[0]
+
+
+def in_user_options(file: SourceFile) -> Iterator[Place]:
+    """Yield the password of ``--user user:password``, whatever the program. A container takes a group there."""
+    for option in re.finditer(r"""[\s"'](?:-u|--user)[ =]++""", file.text):
+        word = file.word(option.end(), ";&|)")
+        password = word and file.after_user(word[0])
+        if password and not re.search(r"docker|podman", file.before(option.start())):
+            yield password
+
+
+def in_standard_input(file: SourceFile) -> Iterator[Place]:
+    """Yield the text that is piped or redirected into a program that reads a password."""
+    for reader in _READS_PASSWORD.finditer(file.text):
+        for text in (*_piped(file, reader.start()), *_redirected(file, reader.end())):
+            for line in re.finditer(r"(?:(?!\\n).)+|\\n", file.text[text.start : text.end]):
+                place = file.place(text.start + line.start(), text.start + line.end())
+                password = file.after_user(place) if reader["logins"] else place
+                if password and line[0] != r"\n":
+                    yield password
+
+
+def _arguments(file: SourceFile, position: int) -> list[_Argument]:
+    """Return the words up to the end of a command."""
+    arguments: list[_Argument] = []
+    while len(arguments) < _MAX_ARGUMENTS:
+        if gap := _GAP.match(file.text, position):
+            position = gap.end()
+        elif arguments:
+            break
+        option = _OPTION_NAME.match(file.text, position)
+        word = file.word(option.end() if option else position, ";&|<>`")
+        if not word or file.text[position] == "#":
+            break
+        place, position = word
+        arguments.append(_Argument(place, option[0].rstrip("=") if option else ""))
+    return arguments
+
+
+def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argument]) -> Iterator[Place]:
+    previous = ""
+    for argument, option in arguments:
+        place = None
+        attached = re.match(r"(?:--[\w-]+=|-\w)(?=.)", argument.value)
+        if option in known.options or (previous in known.options and not known.is_attached):
+            place = argument
+        elif attached and attached[0].rstrip("=") in known.options:
+            place = file.place(argument.start + attached.end(), argument.end)
+        previous = argument.value
+        if known.after_user and re.fullmatch(r"-[a-zA-Z]+u", previous):  # curl -fsu
+            previous = "-u"
+        if place and not file.is_quoted(place) and place.value.endswith(")"):  # the end of $(...)
+            place = file.place(place.start, place.end - 1)
+        if place and known.after_user:
+            place = file.after_user(place, known.after_user)
+        if place and not values.is_ordinary(place.value):
+            yield place
+
+
+def _piped(file: SourceFile, reader_start: int) -> Iterator[Place]:
+    """Yield what echo or printf writes into the command at a position."""
+    start = max(0, reader_start - 300)
+    for printer in _PRINT.finditer(file.text, start, reader_start):
+        if not (word := file.word(printer.end(), ";&|")):
+            continue
+        between = file.text[word[1] : reader_start]
+        if re.fullmatch(r"(?:[ \t]|\\\n)*+\|\s*+(?:\\\n)?[^|;&\n]*", between):
+            yield word[0]
+
+
+def _redirected(file: SourceFile, reader_end: int) -> Iterator[Place]:
+    """Yield the here-string of the command at a position, or the here-document of chpasswd."""
+    rest = file.text[reader_end : reader_end + 1000]
+    if (here := re.match(r"[^|;&\n<]*+<<< *", rest)) and (word := file.word(reader_end + here.end(), ";&|)")):
+        yield word[0]
+    document = re.match(r"(?s)[^\n<]*+<<-? *\W?(\w++)[^\n]*+\n(.*?)\n\t*\1\b", rest)
+    if document and file.text.endswith("chpasswd", 0, reader_end):
+        yield file.place(reader_end + document.start(2), reader_end + document.end(2))

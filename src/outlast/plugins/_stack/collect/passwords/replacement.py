@@ -1,0 +1,124 @@
+"""Replaces secrets with random ones. Those that were equal stay equal, and those that differed still differ."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import hmac
+import re
+import secrets
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from outlast.plugins._deployment.remote import encoded
+from outlast.plugins._stack.collect.passwords import values
+from outlast.plugins._stack.collect.passwords.search import find_secrets
+from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+
+_HASH: Final = re.compile(r"md5[0-9a-f]{32}|SCRAM-SHA-256\$.+|AES[\w+/=]{24,}")
+_PLAIN_WORD: Final = re.compile(r"[a-z_]{,11}|\d{,11}|.{,5}", re.DOTALL)
+_STATED_NAME: Final = re.compile(
+    r"""(?im)(?:\b(?:user|username|dbname|host|scope)["']? ?[:=] ?|(?-i: -U )|\b(?:create|alter) (?:user|role) )"""
+    r"""["']?([\w.-]++)(?!:)"""
+)
+_PREFIX_CHARS: Final = 6
+"""Every secret that is not a plain word has at least this many characters."""
+
+
+def _md5(text: str) -> str:
+    return hashlib.md5(encoded(text), usedforsecurity=False).hexdigest()
+
+
+def _is_hash_of(place: Place, password: str) -> bool:
+    """Sources: RFC 5802, and pg_authid in PostgreSQL's manual."""
+    if scram := re.fullmatch(r"SCRAM-SHA-256\$(\d{1,5}):(.+)\$.+:(.+)", place.value):
+        with contextlib.suppress(ValueError):
+            salted = hashlib.pbkdf2_hmac(
+                "sha256", encoded(password), base64.b64decode(scram[2]), int(scram[1])
+            )
+            return hmac.digest(salted, b"Server Key", "sha256") == base64.b64decode(scram[3])
+    return place.value in (_md5(password), "md5" + _md5(password + place.user))
+
+
+class Passwords:
+    """The replacements for the secrets of some files, given as paths and texts.
+
+    Attributes:
+        notes: What the user should check.
+    """
+
+    def __init__(self, files: Iterable[tuple[str, str]]) -> None:
+        self._places = {file: find_secrets(SourceFile(*file)) for file in dict.fromkeys(files)}
+        # 32 letters and digits need no quoting, and are also valid as Consul's gossip key.
+        self._new: dict[str, str] = defaultdict(lambda: "pw" + secrets.token_hex(15))
+        self._known: set[str] = set()
+        for (path, text), places in self._places.items():
+            file = SourceFile(path, text)
+            # What a comment calls a password may be an example, or a name that other files need.
+            self._known.update(
+                place.value
+                for place in places
+                if not file.is_in_comment(place.start)
+                or values.is_mixed(place.value)
+                or values.is_random(place.value)
+            )
+        # A password such as "postgres" is also a name, so it is replaced only where it is stated as a password.
+        paths = " ".join(path for path, _ in self._places)
+        names = {name for _, text in self._places for name in _STATED_NAME.findall(text)}
+        self._words = {
+            secret
+            for secret in self._known
+            if _PLAIN_WORD.fullmatch(secret) or secret in names or secret in paths
+        }
+        self._by_prefix: dict[str, list[str]] = {}
+        for secret in sorted(self._known - self._words, key=len, reverse=True):
+            self._by_prefix.setdefault(secret[:_PREFIX_CHARS], []).append(secret)
+        self.notes: set[str] = set()
+
+    def replaced(self, path: str, text: str) -> str:
+        """Return a file's text with the new secrets."""
+        places = self._places.get((path, text))
+        parts, position = [], 0
+        for place in find_secrets(SourceFile(path, text)) if places is None else places:
+            parts += [self._without_known(text[position : place.start]), self._replacement(path, place)]
+            position = place.end
+        text = "".join([*parts, self._without_known(text[position:])])
+        if not self._words.isdisjoint(re.findall(r"\w+", text) + re.findall(r"[\w.-]+", text)):
+            self.notes.add(
+                "a password is also a plain word in the files: it was replaced only where it is a password"
+            )
+        return text
+
+    def _without_known(self, text: str) -> str:
+        """Replace the secrets that were found elsewhere. A short one is replaced only as a whole word."""
+        parts, position = [], 0
+        for start in range(len(text)):
+            for secret in self._by_prefix.get(text[start : start + _PREFIX_CHARS], ()):
+                if start < position or not text.startswith(secret, start):
+                    continue
+                end = start + len(secret)
+                if len(secret) >= 12 or not (
+                    text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()
+                ):
+                    parts += [text[position:start], self._new[secret]]
+                    position = end
+        return "".join([*parts, text[position:]])
+
+    def _replacement(self, path: str, place: Place) -> str:
+        if place.form == "basic":
+            return base64.b64encode(f"{place.user}:{self._new[place.value]}".encode()).decode()
+        if place.form != "pcp" and not _HASH.fullmatch(place.value):
+            return self._new[place.value]
+        password = next((one for one in self._known if _is_hash_of(place, one)), None)
+        new = self._new[password or f"\0{place.user or place.value}"]
+        if password is None:
+            self.notes.add(
+                f"{path}: a hashed or encrypted password matches no other, so it got a new one of its own"
+            )
+        if place.form == "pcp":
+            return _md5(new)
+        if password and place.value.startswith("md5"):
+            return "md5" + _md5(new + place.user)
+        return f"TEXT{new}" if "passwd" in path else new

@@ -1,0 +1,47 @@
+"""Runs every search for secrets on a file."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.plugins._stack.collect.passwords import commands, formats, settings, shapes, values
+from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+
+_SEARCHES: Final = (
+    settings.in_yaml,
+    shapes.private_keys,
+    formats.in_formats,
+    commands.in_options,
+    commands.in_user_options,
+    commands.in_standard_input,
+    settings.in_settings,
+    formats.as_whole_file,
+    shapes.well_known_tokens,
+    shapes.in_urls,
+    shapes.in_comments,
+    shapes.random_strings,
+)
+"""Where two searches overlap, the earlier one counts, because it knows better where the secret ends."""
+
+
+def find_secrets(file: SourceFile) -> list[Place]:
+    """Return the places of a file's secrets, in order and without overlaps."""
+    places: list[Place] = []
+    taken = bytearray(len(file.text))
+    for search in _SEARCHES:
+        for place in search(file):
+            if not any(taken[place.start : place.end]) and _is_literal(file, place):
+                taken[place.start : place.end] = b"\1" * (place.end - place.start)
+                places.append(place)
+    return sorted(places)
+
+
+def _is_literal(file: SourceFile, place: Place) -> bool:
+    """Return whether a place holds the secret itself, and not a variable or a placeholder for it."""
+    if values.is_placeholder(place.value):
+        return False
+    is_single_quoted = re.fullmatch(r"[\w \t]++=\$?'|[^\"']*\s(?:-\w ?|echo )'", file.before(place.start))
+    if is_single_quoted or re.match(r"\$\w{1,4}\$.{20}", place.value):  # the latter is a crypt(3) hash
+        return True
+    return not values.is_reference(place.value, in_shell=file.is_script or file.is_environment)

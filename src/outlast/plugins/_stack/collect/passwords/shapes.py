@@ -1,0 +1,89 @@
+"""Finds secrets that have no name: well-known tokens, parts of URLs, passwords in comments and random strings."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from outlast._secrets import _PRIVATE_KEY_SHAPE, _TOKEN_SHAPE
+from outlast.plugins._stack.collect.passwords import values
+from outlast.plugins._stack.collect.passwords.names import NameKind, name_kind
+from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+
+_TOKEN: Final = re.compile(
+    rf"""{_TOKEN_SHAPE}
+    | (?<=/bot)\d{{5,12}}:[\w-]+ | \b\d{{5,12}}:AA[\w-]{{20,}}  # Telegram
+    | \bs\.[A-Za-z\d]{{24}}\b  # Vault
+    | \$(?:2[aby]|[156y]|apr1)\$ [\w$./=]{{20,}}  # crypt(3)
+    """,
+    re.VERBOSE,
+)
+_URL: Final = re.compile(r"""https?://(?P<host>[^/\s'"]*+)(?P<rest>[^\s'"<>]*+)""")
+_CALLBACK: Final = re.compile(
+    r"(?i)hook|hc-ping|healthcheck|heartbeat|cronitor|nosnch|ntfy|/(?:ping|push|notify|trigger|integrations?)/"
+)
+"""Marks a URL that lets whoever knows it post a message."""
+_MENTION: Final = re.compile(
+    r"(?i)\b(?:pass(?:word|wd|phrase)?|pwd?|secret|token|login|cred(?:ential)?s|key)\b"
+)
+_STATED: Final = re.compile(r"""(?:^|[:=]|(?<=\s)(?:is|was|to|be|now|/|->))\s*+["'`(]?(?=([^\s"'`]++))""")
+_LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.\w)")
+_PUBLIC_DATA: Final = re.compile(
+    r"-----BEGIN [A-Z\d ]{1,40}-----(?:[^-]|-(?!----))*+|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
+)
+"""Certificates, public SSH keys and fingerprints."""
+
+
+def private_keys(file: SourceFile) -> Iterator[Place]:
+    for match in re.finditer(_PRIVATE_KEY_SHAPE, file.text):
+        yield Place(*match.span(), match[0])
+
+
+def well_known_tokens(file: SourceFile) -> Iterator[Place]:
+    for match in _TOKEN.finditer(file.text):
+        yield Place(*match.span(), match[0])
+
+
+def in_urls(file: SourceFile) -> Iterator[Place]:
+    """Yield the tokens in the paths and queries of URLs."""
+    for url in _URL.finditer(file.text):
+        is_callback = _CALLBACK.search(url[0])
+        for part in re.finditer(r"(?<=[/=@:])[\w%-]{8,}+(?![.=])", url["rest"]):
+            if is_callback:
+                is_token = not values.is_name(part[0]) and not re.fullmatch(
+                    r"(?:[a-z]{1,15}+(?:[-_]|$))+", part[0]
+                )
+            elif values.is_hexadecimal(part[0]):
+                is_token = len(part[0]) not in (40, 64)  # a commit or a checksum
+            else:
+                is_token = len(part[0]) >= 16 and values.is_random(part[0])
+            if is_token:
+                yield Place(url.start("rest") + part.start(), url.start("rest") + part.end(), part[0])
+
+
+def in_comments(file: SourceFile) -> Iterator[Place]:
+    """Yield the passwords in sentences such as "the old password was Winter2020"."""
+    for mention in _MENTION.finditer(file.text):
+        if not file.is_in_comment(mention.start()):
+            continue
+        for stated in _STATED.finditer(file.after(mention.end())):
+            if stated.start() > 60:
+                break
+            word, start = stated[1].rstrip(".,;:)"), mention.end() + stated.start(1)
+            is_quoted = re.search(r"(?:is|was) [\"']$", stated[0]) and mention[0].lower().startswith("passw")
+            if (is_quoted and not values.is_ordinary(word)) or (
+                not re.search(r"^[-_./:]|[=<>{}\[\](]|://", word) and values.is_like_password(word)
+            ):
+                yield Place(start, start + len(word), word)
+
+
+def random_strings(file: SourceFile) -> Iterator[Place]:
+    """Yield long random strings. A hexadecimal one without a name is more often a checksum, so it stays."""
+    text = _PUBLIC_DATA.sub(lambda match: " " * len(match[0]), file.text)
+    for match in _LONG_WORD.finditer(text):
+        if not values.is_random(match[0]) or re.fullmatch(r"(?:0x)?[\da-fA-F-]+", match[0]):
+            continue
+        name = re.search(r"""([\w.-]+)["']?(?: ?[=:] *| )["']?$""", file.before(match.start())[-60:])
+        if not name or name_kind(name[1]) not in (NameKind.PUBLIC, NameKind.USER):
+            yield Place(*match.span(), match[0])
