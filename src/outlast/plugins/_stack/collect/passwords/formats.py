@@ -43,7 +43,8 @@ _FORMATS: Final = (
     ("", r"""\bhtpasswd +-\w{,5}b\w{,5}(?: +\S{1,200}+){2} +['"]?(?P<secret>[^\s'";]+)"""),
     (
         "",
-        r"""\becho (?:-n )?['"]?(?P<secret>[^\s'":=>]{4,200}+)['"]? *> *\S{,200}(?:password|secret|\.pw|pwfile|token)\b(?![./])""",
+        r"""\becho (?:-n )?['"]?(?P<secret>[^\s'":=>]{4,200}+)['"]? *> *"""
+        r"""\S{,200}(?:password|secret|\.pw|pwfile|token)\b(?![./])""",
     ),
     ("", r"passphrase_command\W{1,8}(?:[\w/]{,40}/)?echo[ '\"]+(?P<secret>[^'\"\n]+)"),
     ("", r"-pass(?:in|out|word)? +['\"]?pass:(?P<secret>(?<=['\"]pass:)[^'\"\n]+|[^\s'\"]+)"),

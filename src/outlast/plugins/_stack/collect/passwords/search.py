@@ -41,7 +41,11 @@ def _is_literal(file: SourceFile, place: Place) -> bool:
     """Return whether a place holds the secret itself, and not a variable or a placeholder for it."""
     if values.is_placeholder(place.value):
         return False
-    is_single_quoted = re.fullmatch(r"[\w \t]++=\$?'|[^\"']*\s(?:-\w ?|echo )'", file.before(place.start))
-    if is_single_quoted or re.match(r"\$\w{1,4}\$.{20}", place.value):  # the latter is a crypt(3) hash
+    is_single_quoted = re.fullmatch(
+        r"[\w \t]++=\$?'|[^\"']*\s(?:-\w ?|--[\w-]+[ =]|echo )'", file.before(place.start)
+    )
+    if is_single_quoted or re.match(
+        r"\$\w{1,4}\$.{20}|SCRAM-SHA-256\$\d", place.value
+    ):  # a hash has $ between its fields
         return True
     return not values.is_reference(place.value, in_shell=file.is_script or file.is_environment)

@@ -27,20 +27,29 @@ _ASKS_FOR_PASSWORD: Final = re.compile(
     r"\b(?:psql|pg_\w+|pcp_\w+|(?:create|drop|vacuum)(?:db|user)|mysql\w*)\s"
 )
 """These programs take no value after --password."""
+_MAX_INNER_NAMES: Final = 30
+"""A value can hold further settings. Beyond this many, only plain secrets are read, or "a=a=a=..." takes minutes."""
 _CHECKSUM_TOOL: Final = re.compile(r"\b(?:sha\d*|md5)sum\b|hashlib|openssl dgst")
 
 
 def in_settings(file: SourceFile) -> Iterator[Place]:
     """Yield the secrets that follow a name, wherever they are in the text."""
-    has_checksums, position = bool(_CHECKSUM_TOOL.search(file.text)), 0
+    has_checksums = bool(_CHECKSUM_TOOL.search(file.text))
+    secret_end = value_end = inner_names = 0
     for match in _NAME_AND_SIGN.finditer(file.text):
         kind = name_kind(match["name"])
-        if match.start() < position or kind is NameKind.PUBLIC or not _is_assignment(file, match, kind):
+        if match.start() < secret_end or kind is NameKind.PUBLIC:
+            continue
+        inner_names = inner_names + 1 if match.start() < value_end else 0
+        if (inner_names > _MAX_INNER_NAMES and kind is not NameKind.SECRET) or not _is_assignment(
+            file, match, kind
+        ):
             continue
         for place in _array(file, match.end("sign")) or filter(None, [_value(file, match, kind)]):
+            value_end = value_end if inner_names else place.end
             is_checksum = kind is NameKind.UNKNOWN and has_checksums and values.is_hexadecimal(place.value)
             if not is_checksum and (secret := secret_part(file, kind, place)):
-                position = secret.end
+                secret_end = secret.end
                 yield secret
 
 

@@ -28,6 +28,7 @@ _MENTION: Final = re.compile(
     r"(?i)\b(?:pass(?:word|wd|phrase)?|pwd?|secret|token|login|cred(?:ential)?s|key)\b"
 )
 _STATED: Final = re.compile(r"""(?:^|[:=]|(?<=\s)(?:is|was|to|be|now|/|->))\s*+["'`(]?(?=([^\s"'`]++))""")
+_STATEMENT_CHARS: Final = 120
 _LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.\w)")
 _PUBLIC_DATA: Final = re.compile(
     r"-----BEGIN [A-Z\d ]{1,40}-----(?:[^-]|-(?!----))*+|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
@@ -52,7 +53,7 @@ def in_urls(file: SourceFile) -> Iterator[Place]:
         for part in re.finditer(r"(?<=[/=@:])[\w%-]{8,}+(?![.=])", url["rest"]):
             if is_callback:
                 is_token = not values.is_name(part[0]) and not re.fullmatch(
-                    r"(?:[a-z]{1,15}+(?:[-_]|$))+", part[0]
+                    r"(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)++", part[0]
                 )
             elif values.is_hexadecimal(part[0]):
                 is_token = len(part[0]) not in (40, 64)  # a commit or a checksum
@@ -67,14 +68,11 @@ def in_comments(file: SourceFile) -> Iterator[Place]:
     for mention in _MENTION.finditer(file.text):
         if not file.is_in_comment(mention.start()):
             continue
-        for stated in _STATED.finditer(file.after(mention.end())):
-            if stated.start() > 60:
-                break
+        for stated in _STATED.finditer(file.after(mention.end())[:_STATEMENT_CHARS]):
             word, start = stated[1].rstrip(".,;:)"), mention.end() + stated.start(1)
             is_quoted = re.search(r"(?:is|was) [\"']$", stated[0]) and mention[0].lower().startswith("passw")
-            if (is_quoted and not values.is_ordinary(word)) or (
-                not re.search(r"^[-_./:]|[=<>{}\[\](]|://", word) and values.is_like_password(word)
-            ):
+            is_syntax = re.search(r"^[-_./:]|[=<>{}\[\](]|://", word) or values.is_ordinary(word)
+            if not is_syntax and (is_quoted or values.is_like_password(word)):
                 yield Place(start, start + len(word), word)
 
 

@@ -94,5 +94,7 @@ def is_reference(value: str, *, in_shell: bool) -> bool:
     """Return whether a value comes from variables or commands, and has no password of its own around them."""
     if re.match(r"\\?\$[\w{(@*]|`" if in_shell else r"\$\(|`.*`$|\$\d$|\$[a-z_]+(?:/|::)", value):
         return True
-    rest, count = re.subn(r"\$\{[^{}]*\}|\$[A-Z_][A-Z_\d]*\b|\$\(.*", "", value)
+    # Outside a shell, "pa$SWORD" is a password.
+    variable = r"\$[A-Z_][A-Z_\d]*\b|\$\(.*" if in_shell else r"(?<![^\s:=])\$[A-Z_][A-Z_\d]*$"
+    rest, count = re.subn(rf"\$\{{[^{{}}]*\}}|{variable}", "", value)
     return count > 0 and not is_like_password(rest)
