@@ -44,8 +44,7 @@ def _is_literal(file: SourceFile, place: Place) -> bool:
     is_single_quoted = re.fullmatch(
         r"[\w \t]++=\$?'|[^\"']*\s(?:-\w ?|--[\w-]+[ =]|echo )'", file.before(place.start)
     )
-    if is_single_quoted or re.match(
-        r"\$\w{1,4}\$.{20}|SCRAM-SHA-256\$\d", place.value
-    ):  # a hash has $ between its fields
+    is_hash = re.match(r"\$\w{1,4}\$.{20}|SCRAM-SHA-256\$\d", place.value)  # it has $ between its fields
+    if is_single_quoted or is_hash:
         return True
     return not values.is_reference(place.value, in_shell=file.is_script or file.is_environment)
