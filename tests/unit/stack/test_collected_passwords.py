@@ -58,7 +58,7 @@ def test_a_password_gets_the_same_replacement_in_every_format(path: str, text: s
             "pool_passwd = 'pool_passwd'\nsr_check_password = ''  # the user's\nssl_key = 'a.key'\n",
         ),
         ("postgresql.conf", "password_encryption = scram-sha-256\n"),
-        ("etcd", "ETCD_INITIAL_CLUSTER_TOKEN=shop-1\nURLS=http://a:2380,http://b:2380\n"),
+        ("etcd", "ETCD_INITIAL_CLUSTER_STATE=new\nURLS=http://a:2380,http://b:2380\n"),
         (
             "a.sh",
             '#!/bin/sh\nPGPASSWORD="$1" psql -c "ALTER USER a PASSWORD \'$PW\'"\nSIG=TERM\nSSH_KEY=~/.ssh/id\n',
@@ -317,3 +317,8 @@ def test_a_guess_in_a_comment_does_not_change_other_files() -> None:
     assert (
         replaced({"a.sh": "# the login is dbadmin01", "b.sh": "ssh dbadmin01@db2"})[1] == "ssh dbadmin01@db2"
     )
+
+
+def test_etcds_cluster_token_is_replaced_but_not_a_scope_of_the_same_name() -> None:
+    etcd, patroni = replaced({"etcd": "ETCD_INITIAL_CLUSTER_TOKEN=shop-1\n", "p.yml": "scope: shop-1\n"})
+    assert "shop-1" not in etcd and patroni == "scope: shop-1\n"

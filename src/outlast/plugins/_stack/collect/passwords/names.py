@@ -44,7 +44,7 @@ _ABOUT_SECRET: Final = re.compile(
 """Words that, after a word such as "password", name something about it."""
 _OWNER: Final = re.compile(r"_(?:user|username|id|host|server|prefix|ref|status|result|state)_$")
 _NOT_SECRET: Final = re.compile(
-    r"cluster_token|^_no_|nopasswd|^_(?:load|import)_credential|pool_passwd|_(?:proxy|fastcgi|first)_pass_$|pub(?:lic)?_?key"
+    r"^_no_|nopasswd|^_(?:load|import)_credential|pool_passwd|_(?:proxy|fastcgi|first)_pass_$|pub(?:lic)?_?key"
     r"|(?:trigger|partition|primary|shard|sort|host|kms)_?key"
 )
 _PUBLIC: Final = re.compile(
