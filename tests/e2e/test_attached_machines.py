@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import random
 import signal
@@ -17,6 +18,7 @@ from typing import Any
 
 import pytest
 import skips
+import yaml
 from labs import lab_up
 from program import command, outlast
 from strangers import passed_of_suite, serve_ssh, shell, start_patroni, start_sshd, traces, write_json
@@ -31,6 +33,8 @@ from outlast.plugins.attached.attachment import attach, read_file
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.faults.steps import SteppedFault
 from outlast.plugins.attached.spec import OFFERED_FAULTS
+from outlast.plugins.patroni.rest import PatroniApi
+from outlast.plugins.patroni.servers import MEMBER_FILE
 from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_until_ready
@@ -211,9 +215,46 @@ def test_a_dry_run_and_doctor_need_no_permission_and_change_nothing(staging: Sta
     print(done.out)
     for words in (f"{primary}: SIGKILL to patroni", "to undo: nftables", "--allow faults=net_partition"):
         assert words in done.out, done
-    assert (
-        outlast("doctor", "--lab", "staging", "--json").out.count("can send signals and filter packets") == 3
-    )
+    assert done.out.count(f"{primary}: a watchdog may reset this host") == 1
+    checked = outlast("doctor", "--lab", "staging", "--json").out
+    assert checked.count("can send signals and filter packets") == 3
+    assert [
+        (one["state"], one["said"]) for one in json.loads(checked)["checks"] if one["check"] == "hosts"
+    ] == [("unseen", f"not checked: the machine does not run systemd ({', '.join(staging.nodes)})")]
+    assert asyncio.run(staging.ours.view()).primary == primary
+
+
+def test_standbys_that_cannot_use_their_watchdog_protect_the_primary(staging: Staging) -> None:
+    primary = asyncio.run(staging.ours.view()).primary
+    login = (REST_USER, staging.ours.credentials.password(REST_USER))
+    standbys = [node for node in staging.document["nodes"] if node["name"] != primary]
+
+    def set_watchdog(mode: str) -> None:
+        for node in standbys:
+            file = staging.ours.lab.hosts[node["name"]].folder / MEMBER_FILE
+            watchdog = {"mode": mode, "device": str(staging.home / "no-watchdog")}
+            file.write_text(json.dumps(yaml.safe_load(file.read_text()) | {"watchdog": watchdog}))
+            patroni = PatroniApi(node["name"], node["api"], login=login)
+            assert asyncio.run(patroni.request("POST", "/reload", timeout_s=10)).status == 202
+
+            def is_applied(patroni: PatroniApi = patroni) -> bool:
+                status = asyncio.run(patroni.request("GET", "/patroni", timeout_s=10))
+                return bool(status.field("watchdog_failed")) == (mode == "required")
+
+            until(is_applied, "Patroni to reload")
+
+    staging.attach(nodes=[node | {"via": ""} for node in staging.document["nodes"]])
+    try:
+        set_watchdog("required")
+        checked = outlast("doctor", "--lab", "staging", "--json")
+        with api.attached(staging.file()) as cluster, pytest.raises(UnavailableError) as refusal:
+            cluster.inject("process_kill", "primary").__enter__()
+    finally:
+        set_watchdog("off")
+    assert checked.code == 1
+    for node in standbys:
+        summary = f"Patroni on {node['name']} reports watchdog_failed"
+        assert summary in checked.out and summary in refusal.value.message
     assert asyncio.run(staging.ours.view()).primary == primary
 
 

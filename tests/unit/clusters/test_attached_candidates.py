@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from outlast.plugins.attached import _candidates
 from outlast.plugins.attached._candidates import FailoverCandidates, NoCandidateError, find_candidates
+from outlast.plugins.attached._failover_checks import examine_failover
+from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached.faults.guard import GuardedFault
 from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.patroni.attachment import PatroniManager
@@ -27,6 +29,7 @@ class ScriptedPatroni(PatroniManager):
     def __init__(self, mode: object, *roles: dict[str, str]) -> None:
         super().__init__({node.name: node.api for node in NODES})
         self.mode, self.roles = mode, list(roles)
+        self.statuses: dict[str, dict[str, object] | None] = {}
 
     async def _get(self, name: str, path: str, timeout_s: float = 0) -> Answer:
         if not self.roles:
@@ -34,7 +37,9 @@ class ScriptedPatroni(PatroniManager):
         if path == "/config":
             return Answer(200, {"synchronous_mode": self.mode, "loop_wait": 10 * (len(self.roles) - 1)})
         if path == "/patroni":
-            return Answer(200, {"role": "replica", "patroni": {"name": f"member-{name}"}})
+            if (status := self.statuses.get(name, {})) is None:
+                raise ConnectionRefusedError("refused")
+            return Answer(200, {"role": "replica", "patroni": {"name": f"member-{name}"}} | status)
         roles = self.roles.pop(0) if self.roles[1:] else self.roles[0]
         return Answer(200, {"members": [{"name": one, "role": role} for one, role in roles.items()]})
 
@@ -49,7 +54,11 @@ def _every_standby_replays(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def cluster_of(mode: object, *roles: dict[str, str]) -> Any:
     return Mock(
-        witnesses=[ScriptedPatroni(mode, *roles)], attached=Mock(nodes=NODES), machines=Mock(broken=[])
+        witnesses=[ScriptedPatroni(mode, *roles)],
+        attached=Mock(nodes=NODES, manager="patroni"),
+        machines=Mock(broken=[]),
+        node_hosts=None,
+        view=AsyncMock(return_value=VIEW),
     )
 
 
@@ -70,6 +79,50 @@ async def test_only_what_patroni_would_promote_is_a_candidate(
 ) -> None:
     found = await find_candidates(cluster_of(mode, *roles), VIEW)
     assert (found.proven, list(found.failed)) == (list(proven), list(failed))
+
+
+@pytest.mark.parametrize(
+    ("status", "proven"),
+    [
+        ({"watchdog_failed": True, "patroni": {"name": "b"}}, "c"),
+        ({"watchdog_failed": True, "patroni": {"version": "3.0.2"}}, "c"),
+        ({"watchdog_failed": True, "patroni": {"name": "a"}}, "bc"),  # a proxy led to another member
+        ({"watchdog_failed": True, "patroni": {"version": "3.0.2"}, "role": "master"}, "bc"),
+        (None, "bc"),
+    ],
+)
+async def test_a_standby_that_reports_a_failed_watchdog_is_not_a_candidate(
+    status: dict[str, object] | None, proven: str
+) -> None:
+    cluster = cluster_of(False, ASYNC)
+    cluster.witnesses[0].statuses["b"] = status
+    found = await find_candidates(cluster, VIEW)
+    assert found.proven == list(proven)
+    assert ("Patroni on b reports watchdog_failed" in found.refusal("b")) == ("b" not in proven)
+
+
+async def test_patroni_3_takes_quorum_for_off() -> None:
+    cluster = cluster_of("quorum", ASYNC)
+    cluster.witnesses[0].statuses["a"] = {"patroni": {"version": "3.0.2"}}
+    assert (await find_candidates(cluster, VIEW)).proven == ["b", "c"]
+
+
+@pytest.mark.parametrize(
+    ("roles", "status", "expected"),
+    [
+        (SYNC, {}, []),
+        (SYNC, {"watchdog_failed": True, "patroni": {"name": "b"}}, [("watchdog-failed", "bad")]),
+        (SYNC, None, [("promotion", "note")]),
+        (ASYNC, {}, [("no-sync-standby", "bad")]),
+        (ASYNC | {"not-attached": "sync_standby"}, {}, []),
+    ],
+)
+async def test_doctor_reports_what_the_api_shows(
+    roles: dict[str, str], status: dict[str, object] | None, expected: list[tuple[str, str]]
+) -> None:
+    cluster = cluster_of(True, roles | {"a": "leader"})
+    cluster.witnesses[0].statuses["b"] = status
+    assert [(one.check, one.state) for one in await examine_failover(cluster, NodeHosts())] == expected
 
 
 async def test_only_our_own_fault_excuses_a_silent_manager() -> None:

@@ -7,6 +7,7 @@ receiving shows no lag. So the primary commits an empty transaction, and a stand
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol, runtime_checkable
@@ -15,6 +16,9 @@ import psycopg
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
+from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins.attached._failover_obstacles import obstacles
+from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
@@ -52,6 +56,7 @@ class FailoverCandidates:
             configuration.
         barred: The nodes that the manager would not promote.
         manager_error: Why the manager could not be queried, or "".
+        problems: The errors on the hosts for which standbys were excluded.
     """
 
     proven: list[str] = field(default_factory=list)
@@ -59,6 +64,17 @@ class FailoverCandidates:
     excluded: dict[str, str] = field(default_factory=dict)
     barred: set[str] = field(default_factory=set)
     manager_error: str = ""
+    problems: list[FactProblem] = field(default_factory=list)
+
+    @property
+    def hint(self) -> str:
+        """What to do about a refusal."""
+        return " ".join(dict.fromkeys(one.text("correction") for one in self.problems)) or HINT
+
+    def rule_out(self, name: str, problems: Sequence[FactProblem]) -> None:
+        """Exclude a standby because of some errors."""
+        self.problems += problems
+        self.excluded[name] = f"cannot take over: {', and '.join(one.text('summary') for one in problems)}"
 
     @property
     def is_any_choice_safe(self) -> bool:
@@ -79,20 +95,28 @@ class FailoverCandidates:
         if target is not None:
             return f"{target} {reasons.get(target, 'is not an attached standby')}"
         listed = "; ".join(f"{name} {reason}" for name, reason in sorted(reasons.items()))
+        if self.problems:
+            return f"no failover candidate is left ({listed})"
         return f"no failover candidate is streaming and caught up ({listed or 'no standby is attached'})"
 
 
 async def find_candidates(
-    cluster: AttachedServers, view: ClusterView, *, promotes: bool = True
+    cluster: AttachedServers, view: ClusterView, *, promotes: bool = True, loses_host: bool = False
 ) -> FailoverCandidates:
     """Test the standbys in a fresh view of the cluster. This waits up to REPLAY_S for one that is behind.
 
     Args:
         promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also
-            counts, because the manager has time to make it synchronous.
+            counts, because the manager has time to make it synchronous. So does one with an error in
+            ``cluster.node_hosts``.
+        loses_host: Whether the action takes away the primary's entire machine.
     """
     found = FailoverCandidates()
     await _exclude(cluster, view, found, promotes)
+    if promotes and isinstance(cluster.node_hosts, NodeHosts) and view.primary:
+        for standby in (node for node in cluster.attached.nodes if node.name != view.primary):
+            if problems := obstacles(cluster.node_hosts, view.primary, standby, loses_host=loses_host):
+                found.rule_out(standby.name, problems)
 
     async def test(name: str, primary: str) -> None:
         try:
@@ -114,24 +138,41 @@ async def find_candidates(
             tests.append(test(node.name, view.primary))
     await asyncio.gather(*tests)
     found.proven = sorted(
-        set(found.proven) - found.barred,
+        set(found.proven) - found.barred - found.excluded.keys(),
         key=lambda name: (view.node(name).sync not in WAITED_FOR, name),
     )
     return found
 
 
+def eligibility_reporter(cluster: AttachedServers) -> ReportsEligibility | None:
+    """Return the cluster's manager, if it reports which nodes it would promote."""
+    return next((one for one in cluster.witnesses if isinstance(one, ReportsEligibility)), None)
+
+
+async def has_known_error(cluster: AttachedServers) -> bool:
+    """Return whether a machine or the manager's API shows an error that waiting will not cure."""
+    if cluster.node_hosts and any(problem.is_error for problem in cluster.node_hosts.problems):
+        return True
+    if manager := eligibility_reporter(cluster):
+        with contextlib.suppress(psycopg.Error, OSError):  # find_candidates reports it before the fault
+            return bool((await manager.eligibility(cluster.attached.nodes)).watchdog_failed)
+    return False
+
+
 async def _exclude(
     cluster: AttachedServers, view: ClusterView, found: FailoverCandidates, promotes: bool
 ) -> None:
-    manager = next((one for one in cluster.witnesses if isinstance(one, ReportsEligibility)), None)
-    if manager is None:
+    if (manager := eligibility_reporter(cluster)) is None:
         return
-    nodes = [node for node in cluster.attached.nodes if node.name != view.primary]
+    # A node with a fault is no candidate anyway, and its API may hang.
+    nodes = [
+        node for node in cluster.attached.nodes if node.name not in (view.primary, *cluster.machines.broken)
+    ]
     managed = {node.name for node in nodes if node.api}
     healthy = {node.name for node in view.nodes if node.healthy and node.name != view.primary}
 
     def is_settled(state: Eligibility) -> bool:
-        allowed = healthy - state.barred
+        allowed = healthy - state.barred - state.watchdog_failed
         ready = allowed - state.absent - (state.asynchronous if promotes else set())
         return not state.absent & managed & healthy and bool(ready or not allowed)
 
@@ -150,7 +191,11 @@ async def _exclude(
         found.excluded |= dict.fromkeys(
             state.asynchronous, "is not a synchronous standby, which the manager requires"
         )
-    found.excluded |= dict.fromkeys(state.barred, "is configured never to be promoted")
+    for name in state.barred:
+        because = f", because of {state.barred_by[name]}" if name in state.barred_by else ""
+        found.excluded[name] = f"is configured never to be promoted{because}"
+    for name in sorted(state.watchdog_failed):
+        found.rule_out(name, [FactProblem("watchdog-failed", name)])
     for name in state.absent:
         (found.failed if name in managed else found.excluded)[name] = "is not in the manager's member list"
     found.barred = found.excluded.keys() | state.absent
@@ -196,12 +241,20 @@ class Eligibility:
         absent: The nodes that the manager does not list as members.
         asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
         settle_s: How long the manager can take to list a standby that has just begun to stream.
+        barred_by: The setting that bars a node, such as "its tag nofailover", if it is known.
+        watchdog_failed: The nodes that report that they cannot use the watchdog which they require.
+        silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
+        lists_others: Whether the manager has members besides the nodes that it was asked about.
     """
 
     barred: set[str] = field(default_factory=set)
     absent: set[str] = field(default_factory=set)
     asynchronous: set[str] = field(default_factory=set)
     settle_s: float = 0.0
+    barred_by: dict[str, str] = field(default_factory=dict)
+    watchdog_failed: set[str] = field(default_factory=set)
+    silent: dict[str, str] = field(default_factory=dict)
+    lists_others: bool = False
 
 
 @runtime_checkable

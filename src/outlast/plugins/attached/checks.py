@@ -8,6 +8,8 @@ from typing import Final
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import HostError
+from outlast.plugins.attached._failover_checks import examine_failover
+from outlast.plugins.attached._host_facts import observe_nodes
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
 from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading
@@ -45,13 +47,25 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         _failover(found, mine, refused),
         # Unreachable servers have a check of their own, above.
         *_remarks(describe(found.asked, [one for one in seen if one.survey], None).remarks),
-        *await asyncio.gather(*(_machine(cluster, node.name) for node in cluster.attached.nodes if node.via)),
+        *await _machines_and_failover(cluster),
     ]
 
 
-async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
+async def _machines_and_failover(cluster: AttachedServers) -> list[Diagnosis]:
+    machines = Machines(cluster.attached, cluster.lab.folder, cluster)
+    nodes = [node.name for node in cluster.attached.nodes if node.via]
+    try:
+        agents = await asyncio.gather(*(_machine(machines, node) for node in nodes))
+        reached = [node for node, agent in zip(nodes, agents, strict=True) if agent.state is CheckState.OK]
+        hosts = await observe_nodes(machines, reached, node_count=len(cluster.attached.nodes))
+    finally:
+        await machines.close()
+    return [*agents, *await examine_failover(cluster, hosts)]
+
+
+async def _machine(machines: Machines, node: str) -> Diagnosis:
     """Start an agent on a node's machine, and report its capabilities and clock offset."""
-    what, machines = f"machine of {node}", Machines(cluster.attached, cluster.lab.folder, cluster)
+    what = f"machine of {node}"
     try:
         facts = await machines.facts(node)
         offset_s, error_s = await (await machines.agent(node)).clock_offset()
@@ -62,8 +76,6 @@ async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
             error.message,
             "check the via, sudo and python settings in the cluster file",
         )
-    finally:
-        await machines.close()
     can = (
         "can send signals and filter packets"
         if facts.net_admin

@@ -34,6 +34,7 @@ from outlast.timeout_scaling import scaled
 
 if TYPE_CHECKING:
     from outlast.faults.base import Fault
+    from outlast.plugins.attached._host_facts import NodeHosts
     from outlast.plugins.attached.machines import Machines
 
 SYNC_STANDBYS_MAX: Final = 64
@@ -67,6 +68,8 @@ class AttachedServers(ProbedServers):
         """The SQL functions that the workload's clients are not permitted to call."""
         self.witnesses: list[Witness] = []
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
+        self.node_hosts: NodeHosts | None = None
+        """What the guards have observed on the nodes' machines for the current run."""
 
     @cached_property
     def identity(self) -> IdentityCheck:

@@ -9,6 +9,8 @@ from outlast.errors import ConfigError
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.history.history import means
+from outlast.plugins.attached._candidates import HINT, NoCandidateError
+from outlast.plugins.attached._watchdog_resets import reset_warnings
 from outlast.plugins.attached.attachment import amended
 from outlast.plugins.attached.faults.steps import actions_of
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
@@ -40,12 +42,20 @@ async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int)
             ]
         for place, step in enumerate(plan):
             kind, rng = adapted(fault(step.fault), cluster), step_rng(seed, place)
-            injection = await kind.prepare(cluster, await resolve(step.on, cluster, rng), step.params, rng)
+            targets = await resolve(step.on, cluster, rng)
+            try:
+                injection = await kind.prepare(cluster, targets, step.params, rng)
+            except NoCandidateError as refusal:
+                warnings = await reset_warnings(cluster, step.fault, targets, step.params)
+                message = "\n".join([refusal.message, *(f"warning: {line}" for line in warnings)])
+                raise NoCandidateError(message, refusal.hint or HINT) from None
+            warnings = await reset_warnings(cluster, step.fault, injection.targets, step.params)
             steps = [line for action in actions_of(injection) for line in action.lines()]
             steps = steps or [*means(injection.details)] or [kind.about]
             lines += [
                 f"at {step.at_s:g} s: {step.fault} on {', '.join(injection.targets)}",
                 *(f"  {line}" for line in steps),
+                *(f"  warning: {line}" for line in warnings),
             ]
     finally:
         await machines.close()

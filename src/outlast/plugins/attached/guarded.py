@@ -51,6 +51,7 @@ class AttachedCluster(AttachedServers):
         """Await ``work``, and abort it if the run exceeds ``limits`` or meets an ``abort_when`` condition."""
         from outlast.plugins.attached.safety_limits import enforce_limits
 
+        self.node_hosts = None  # each run observes the machines again
         await enforce_limits(self, recordings, work)
 
     def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
@@ -135,10 +136,12 @@ class ManagedCluster(AttachedCluster):
 
     async def switchover(self, target: str | None) -> str:
         """Request a switchover from the manager and return the new primary. Raises ClusterError if it is refused."""
-        from outlast.plugins.attached._candidates import HINT, find_candidates
+        from outlast.plugins.attached._candidates import find_candidates
+        from outlast.plugins.attached._failover_obstacles import observe_once
 
         self.attached.require("switchover")
         await self.verify()
+        await observe_once(self)
         view = await self.view()
         old = view.primary
         if old is None:
@@ -147,7 +150,7 @@ class ManagedCluster(AttachedCluster):
             raise ClusterError(f"{target} is already the primary")
         found = await find_candidates(self, view)
         if reason := found.refusal(target):
-            raise ClusterError(f"cannot switch over: {reason}", hint=HINT)
+            raise ClusterError(f"cannot switch over: {reason}", hint=found.hint)
         # A manager knows its own priorities, so it may choose if it checks lag and no standby is a bad choice.
         if target is None and not (getattr(self._manager, "checks_lag", False) and found.is_any_choice_safe):
             target = found.proven[0]

@@ -165,6 +165,7 @@ class ManagerAttachment:
 
     Attributes:
         process: The manager's program on each node, or "" if it has none that Outlast may signal.
+        feeds_watchdog: Whether that program can arm a watchdog, which resets the machine if the program stops.
         monitor: The manager's own PostgreSQL server, if it has one.
         superusers: The environment variables from which its images take a password, each with the variable
             for the user name.
@@ -175,6 +176,7 @@ class ManagerAttachment:
 
     name: str
     process = ""
+    feeds_watchdog = False
     monitor: MonitorLogin | None = None
     superusers: Mapping[str, str] = {}
     sign = ""

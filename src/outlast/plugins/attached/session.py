@@ -70,6 +70,7 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
             await stack.enter_async_context(cluster.guarded_by_janitor())
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
         stack.push_async_callback(cluster.machines.close)
+        cluster.node_hosts = None
         for removed in await remove_leftovers(cluster):
             LOG.warning("note: removed %s, left over from a command that was killed", removed)
         await _refresh_sync(cluster)

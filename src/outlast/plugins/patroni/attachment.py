@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
 import ssl
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -51,6 +52,7 @@ class PatroniAttachment(SwitchoverAttachment):
     """Attaches to Patroni at a given URL, or at the default REST API port on a database server's host."""
 
     name = process = "patroni"
+    feeds_watchdog = True
     superusers: Mapping[str, str] = {"PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME"}
     sign = "SELECT 1 FROM pg_stat_activity WHERE starts_with(application_name, 'Patroni')"
     how_to_reach = (
@@ -305,30 +307,40 @@ class PatroniManager:
         listed = members(await self.ask("/cluster"))
         loop_wait = str(config.field("loop_wait"))
         found = Eligibility(settle_s=3 * (int(loop_wait) if loop_wait.isdecimal() else _LOOP_WAIT_S))
-        for node in nodes:
-            member = listed.get(await self._member_name(node, listed))
-            if member is None:
+        needs_synchronous = await self._is_synchronous(config)
+        statuses = await asyncio.gather(*(self._own_status(node.name, found) for node in nodes))
+        for node, status in zip(nodes, statuses, strict=True):
+            name = _member_name(node, listed, status)
+            if (member := listed.get(name)) is None:
                 found.absent.add(node.name)
-            elif isinstance(tags := member.get("tags"), dict) and tags.get(
-                "nofailover", str(tags.get("failover_priority")).startswith(("0", "-"))
-            ):
+                continue
+            if status is not None and status.field("watchdog_failed") and _describes(status, name, member):
+                found.watchdog_failed.add(node.name)
+            if tag := _barring_tag(member.get("tags")):
                 found.barred.add(node.name)
-            elif _sync_policy(config).mode != "off" and member.get("role") not in _SYNCHRONOUS:
+                found.barred_by[node.name] = f"its tag {tag}"
+            elif needs_synchronous and member.get("role") not in (*_SYNCHRONOUS, *LEADERS):
                 found.asynchronous.add(node.name)
+        found.lists_others = len(listed) > len(nodes) - len(found.absent)
         return found
 
-    async def _member_name(self, node: AttachedNode, listed: Mapping[str, Mapping[str, object]]) -> str:
-        """Return Patroni's name for a standby, or "" if it is unknown. The cluster file may use another name."""
-        by_name = {as_name(name): name for name in listed}
-        by_address = {(one.get("host"), one.get("port")): name for name, one in listed.items()}
-        if name := by_name.get(node.name) or by_address.get((node.host, node.port)):
-            return name
-        if node.name in self._urls:
-            with contextlib.suppress(OSError):
-                about = await self._get(node.name, "/patroni")
-                if about.field("role") == "replica" and not self._mismatch(about, {}):
-                    return _own(about, "name")
-        return ""
+    async def _is_synchronous(self, config: http.Answer) -> bool:
+        """Return whether Patroni promotes only synchronous standbys. Before version 4, it takes quorum for off."""
+        mode = _sync_policy(config).mode
+        if mode == "quorum":
+            return not re.match(r"[123]\.", _own(await self.ask("/patroni"), "version"))
+        return mode != "off"
+
+    async def _own_status(self, name: str, found: Eligibility) -> http.Answer | None:
+        """Return a node's GET /patroni, or None if it has no API in this cluster or that does not answer."""
+        if name not in self._urls:
+            return None
+        try:
+            about = await self._get(name, "/patroni")
+        except OSError as error:
+            found.silent[name] = explain(self._urls[name], error)
+            return None
+        return None if self._mismatch(about, {}) else about
 
     async def sync_policy(self) -> SyncPolicy:
         """Return the synchronous settings of the dynamic configuration."""
@@ -374,6 +386,34 @@ class PatroniManager:
         )
 
 
+def _member_name(
+    node: AttachedNode, listed: Mapping[str, Mapping[str, object]], status: http.Answer | None
+) -> str:
+    """Return Patroni's name for a node, or "" if it is unknown. The cluster file may use another name."""
+    by_name = {as_name(name): name for name in listed}
+    by_address = {(one.get("host"), one.get("port")): name for name, one in listed.items()}
+    if name := by_name.get(node.name) or by_address.get((node.host, node.port)):
+        return name
+    return _own(status, "name") if status is not None and status.field("role") == "replica" else ""
+
+
+def _describes(status: http.Answer, name: str, member: Mapping[str, object]) -> bool:
+    """Return whether a GET /patroni response is a member's own, and not that of another behind a proxy."""
+    if own := _own(status, "name"):
+        return own == name
+    # Older versions do not report their name.
+    return member.get("role") in LEADERS or status.field("role") not in ("master", "primary")
+
+
+def _barring_tag(tags: object) -> str:
+    """Return the name of the tag that keeps a member from being promoted, or ""."""
+    if not isinstance(tags, Mapping):
+        return ""
+    if "nofailover" in tags:
+        return "nofailover" if tags["nofailover"] else ""
+    return "failover_priority" if str(tags.get("failover_priority")).startswith(("0", "-")) else ""
+
+
 def _outage_s(config: http.Answer) -> float:
     from outlast.plugins.patroni.settings import outage_model  # imported lazily: only attaching needs it
 
@@ -394,7 +434,7 @@ def _sync_policy(config: http.Answer) -> SyncPolicy:
 
 
 def _own(about: http.Answer, key: str) -> str:
-    """Return the ``scope`` or ``name`` field of a GET /patroni response, or ""."""
+    """Return the ``scope``, ``name`` or ``version`` field of a GET /patroni response, or ""."""
     own = about.field("patroni")
     return str(own.get(key) or "") if isinstance(own, Mapping) else ""
 

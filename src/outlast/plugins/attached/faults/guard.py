@@ -4,17 +4,22 @@ from __future__ import annotations
 
 import random
 from collections.abc import Mapping, Sequence
+from typing import Final
 
+from outlast.config.target_lists import split_targets
 from outlast.errors import UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.history.history import JSON, Ending
-from outlast.plugins.attached._candidates import NoCandidateError, find_candidates
+from outlast.plugins.attached._candidates import NoCandidateError, find_candidates, has_known_error
+from outlast.plugins.attached._failover_obstacles import observe_once
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
 from outlast.plugins.attached.faults.network import CarriedCut
 from outlast.plugins.attached.faults.processes import CarriedSignal
 from outlast.plugins.attached.faults.steps import SteppedFault
 from outlast.systems.base import Cluster, ClusterView
+
+_STANDBY_TARGETS: Final = frozenset({"one-standby", "sync-standby"})
 
 
 class GuardedFault(Fault):
@@ -52,9 +57,22 @@ class GuardedFault(Fault):
         self._inner.check_hosts(cluster, targets, params)
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Set up the fault, unless it is unavailable."""
-        if self.unavailable_reason(cluster) is None:
-            await self._inner.set_up(cluster, on, params)
+        """Set up the fault, unless it is unavailable.
+
+        If it may need a failover, the machines are observed now, because that would delay the fault later.
+        """
+        if self.unavailable_reason(cluster) is not None:
+            return
+        if self.name == "switchover" or (self._breaks and not _STANDBY_TARGETS.issuperset(split_targets(on))):
+            await observe_once(self._cluster)
+            await self._refuse_early(on, params)
+        await self._inner.set_up(cluster, on, params)
+
+    async def _refuse_early(self, on: str, params: Mapping[str, JSON]) -> None:
+        """Check the candidates before the workload starts, if the primary is the target and an error is known."""
+        view = await self._cluster.view()
+        if view.primary and on in ("primary", view.primary) and await has_known_error(self._cluster):
+            await self._require_candidate(Injection(self.name, (view.primary,), params), view)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -64,6 +82,9 @@ class GuardedFault(Fault):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         self.check_hosts(cluster, targets, params)
         view = await cluster.view()
+        needs_failover = self.name == "switchover" or (self._breaks and view.primary in targets)
+        if needs_failover and await observe_once(self._cluster):
+            view = await cluster.view()
         unhealthy = [node.name for node in view.nodes if not node.healthy]
         if self._breaks:
             self._hold_quorum(targets, unhealthy)
@@ -119,11 +140,14 @@ class GuardedFault(Fault):
             self._breaks and view.primary in targets and any(node.name not in targets for node in view.nodes)
         )
         found = await find_candidates(
-            self._cluster, view, promotes=needs_survivor or self.name == "switchover"
+            self._cluster,
+            view,
+            promotes=needs_survivor or self.name == "switchover",
+            loses_host=self._breaks and not self.name.startswith("process_"),
         )
         named = injection.params.get("to") if self.name == "switchover" else None
         if reason := found.refusal(None if named is None else str(named), targets if needs_survivor else ()):
-            raise NoCandidateError(f"cannot inject the fault {self.name}: {reason}")
+            raise NoCandidateError(f"cannot inject the fault {self.name}: {reason}", hint=found.hint)
         if self._breaks:
             try:
                 self._hold_quorum(injection.targets, list(found.failed))

@@ -1,0 +1,83 @@
+"""The checks of ``outlast doctor --lab`` that an attached cluster shares with the review of collected facts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import psycopg
+
+from outlast.clusters.diagnosis import CheckState, Diagnosis
+from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins._deployment.facts.model import unobserved_line
+from outlast.plugins.attached._candidates import Eligibility, eligibility_reporter
+from outlast.plugins.attached._host_facts import NodeHosts
+from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.postgres.servers.remote_probe import one_line
+from outlast.systems.base import ClusterView
+
+
+async def examine_failover(cluster: AttachedServers, hosts: NodeHosts) -> list[Diagnosis]:
+    """Report the problems that the machines and the manager's API show, and what was not checked."""
+    problems = list(hosts.problems)
+    remarks = list(_coverage(hosts))
+    if manager := eligibility_reporter(cluster):
+        view = await cluster.view()
+        try:
+            state = await manager.eligibility(cluster.attached.nodes)
+        except (psycopg.Error, OSError) as error:
+            remarks.append(Diagnosis("promotion", CheckState.UNSEEN, f"not checked: {one_line(error)}"))
+        else:
+            known = {(one.rule, one.host) for one in problems}
+            reported = _manager_problems(cluster.attached.manager, state, view)
+            problems += [one for one in reported if (one.rule, one.host) not in known]
+            remarks += _silent_apis(state, hosts)
+    problems.sort(key=lambda one: not one.is_error)
+    return [*map(_diagnosis, problems), *remarks]
+
+
+def _diagnosis(problem: FactProblem) -> Diagnosis:
+    return Diagnosis(
+        problem.rule,
+        CheckState.BAD if problem.is_error else CheckState.NOTE,
+        f"{problem.text('summary')}. {problem.text('consequence')}",
+        problem.text("correction"),
+    )
+
+
+def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> Iterator[FactProblem]:
+    yield from (FactProblem("watchdog-failed", name) for name in sorted(state.watchdog_failed))
+    if view.primary is None:
+        return
+    if view.paused and manager == "patroni":
+        yield FactProblem(
+            "manager-paused", view.primary, {"manager": manager, "command": "patronictl resume"}
+        )
+    if state.lists_others:  # a standby that is not attached may take over
+        return
+    standbys = {node.name for node in view.nodes} - {view.primary} - state.absent
+    if standbys <= state.barred:
+        for name in sorted(standbys):
+            yield FactProblem("standby-barred", name, {"reason": state.barred_by.get(name, "its priority 0")})
+    elif standbys <= state.barred | state.asynchronous:
+        yield FactProblem("no-sync-standby", view.primary)
+
+
+def _silent_apis(state: Eligibility, hosts: NodeHosts) -> Iterator[Diagnosis]:
+    """Only a note, because a user may reach the API of just one node."""
+    for name, error in sorted(state.silent.items()):
+        if name not in hosts.hosts or hosts.hosts[name].manager is None:
+            yield Diagnosis(
+                "promotion",
+                CheckState.NOTE,
+                f"the watchdog of {name} was not checked, because its own API does not answer: {error}",
+                "correct the node's api in the cluster file",
+            )
+
+
+def _coverage(hosts: NodeHosts) -> Iterator[Diagnosis]:
+    if hosts.hosts and not hosts.problems:
+        yield Diagnosis("hosts", CheckState.OK, f"no problems found on {', '.join(hosts.hosts)}")
+    if reasons := unobserved_line({node: [reason] for node, reason in sorted(hosts.unchecked.items())}):
+        yield Diagnosis("hosts", CheckState.UNSEEN, f"not checked: {reasons}")
+    if subjects := unobserved_line({node: host.unobserved for node, host in hosts.hosts.items()}):
+        yield Diagnosis("hosts", CheckState.UNSEEN, f"not observed: {subjects}")

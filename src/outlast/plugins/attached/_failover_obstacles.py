@@ -1,0 +1,88 @@
+"""Decides which of the problems on the nodes' machines would prevent a failover, and to which node."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins._deployment.facts.model import ObservedHost, unobserved_line
+from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
+from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.attached.machines import Machines
+from outlast.plugins.attached.spec import AttachedNode
+
+LOG: Final = logging.getLogger(__name__)
+
+_TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
+"""The candidate check has fresher evidence of these."""
+_DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
+_NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
+
+
+async def observe_once(cluster: AttachedServers) -> bool:
+    """Fill ``cluster.node_hosts``, and return whether this call did so.
+
+    Nothing is observed during a fault, because the fault would be mistaken for a problem. Each run and each
+    session observes again.
+    """
+    nodes = [node.name for node in cluster.attached.nodes if node.via]
+    if not nodes or cluster.node_hosts is not None or cluster.machines.broken:
+        return False
+    # These agents are separate from a session's, because a switchover needs no session.
+    machines = Machines(cluster.attached, cluster.lab.folder, cluster)
+    try:
+        found = await observe_nodes(machines, nodes, node_count=len(cluster.attached.nodes))
+    finally:
+        await machines.close()
+    if found.unchecked:
+        reasons = unobserved_line({node: [reason] for node, reason in sorted(found.unchecked.items())})
+        LOG.warning("note: hosts were not checked for problems that prevent a failover: %s", reasons)
+    cluster.node_hosts = found
+    return True
+
+
+def obstacles(
+    found: NodeHosts, primary: str, standby: AttachedNode, *, loses_host: bool
+) -> Sequence[FactProblem]:
+    """Return the errors that would keep a standby from taking over and serving clients.
+
+    Args:
+        loses_host: Whether the other services on the primary's machine become unreachable too.
+    """
+
+    def is_obstacle(problem: FactProblem) -> bool:
+        words = problem.words
+        match problem.rule:
+            case "port-blocked" if words["program"] in _DCS_PROGRAMS:
+                return problem.host == standby.name and words["other"] != primary
+            case "port-blocked" | "login-refused":
+                return words["other"] == standby.name
+            case "haproxy-route-disabled" | "pgpool-route-disabled":
+                return str(words["name"]).rpartition("/")[2] in (standby.name, standby.host, standby.address)
+            case "manager-paused" if words["manager"] == "patroni":
+                return True
+            case "dcs-members-down":
+                return loses_host and problem.host == primary and _is_in_majority(found.hosts[primary])
+        return problem.host == standby.name and _disables_its_host(problem, found.hosts[problem.host])
+
+    return [problem for problem in found.problems if problem.is_error and is_obstacle(problem)]
+
+
+def _is_in_majority(host: ObservedHost) -> bool:
+    return host.quorum is not None and host.quorum.reachable > host.quorum.members // 2
+
+
+def _disables_its_host(problem: FactProblem, host: ObservedHost) -> bool:
+    words = problem.words
+    match problem.rule:
+        case "service-stopped":
+            programs = (unit.program for unit in host.units if unit.name == words["unit"])
+            return any(program in _NEEDED_ON_A_NEW_PRIMARY for program in programs)
+        case "pgbouncer-route-disabled":
+            return True
+        case "cannot-run" | "cannot-sudo" | "cannot-ssh" if words["program"] == "postgres":
+            # The server's other commands only maintain the archive.
+            return words["needed_by"] == "restore_command"
+    return problem.bars_promotion and problem.rule not in _TESTED_BEFORE_EACH_FAULT

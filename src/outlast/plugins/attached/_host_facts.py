@@ -1,0 +1,134 @@
+"""Observes the machines of an attached cluster's nodes, with the checks that ``outlast collect`` uses.
+
+A machine is observed only after its agent has proved that the node's server runs there. The facts carry the
+node's name instead of the machine's.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import posixpath
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts.checks import FactProblem, problems_of
+from outlast.plugins._deployment.facts.model import ObservedHost
+from outlast.plugins._deployment.facts.observe import observe
+from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
+from outlast.plugins._deployment.remote import shared_connections
+from outlast.plugins.attached.machines import Machines
+from outlast.timeout_scaling import scaled
+
+TIMEOUT_S: Final = 180.0
+_ABOUT_ALL_HOSTS: Final = ("standby-barred", "service-unused", "virtual-address-absent")
+"""These rules report that no host has something, so they need every node's facts."""
+
+
+@dataclass(slots=True)
+class NodeHosts:
+    """What was observed on the nodes' machines.
+
+    Attributes:
+        hosts: The facts, by node.
+        unchecked: For each node whose machine was not observed, the reason.
+    """
+
+    hosts: dict[str, ObservedHost] = field(default_factory=dict)
+    problems: list[FactProblem] = field(default_factory=list)
+    unchecked: dict[str, str] = field(default_factory=dict)
+
+
+async def observe_nodes(machines: Machines, nodes: Sequence[str], *, node_count: int) -> NodeHosts:
+    """Observe the machines of some nodes that have ``via``. This changes nothing, and contacts no other machine.
+
+    Args:
+        node_count: How many nodes the cluster has.
+    """
+    found = NodeHosts()
+    try:
+        async with asyncio.timeout(scaled(TIMEOUT_S)):
+            observable = await _observable(machines, nodes, found)
+            found.hosts = await _observe(machines, observable, found)
+    except (HostError, TimeoutError) as error:
+        reason = error.message if isinstance(error, HostError) else "the machines did not answer in time"
+        found.unchecked = dict.fromkeys(nodes, reason) | found.unchecked
+    servers = [host.server for host in found.hosts.values() if host.server]
+    is_complete = len(found.hosts) == node_count and all(len(one.standbys) < node_count for one in servers)
+    problems = problems_of(list(found.hosts.values()))
+    found.problems = [one for one in problems if is_complete or one.rule not in _ABOUT_ALL_HOSTS]
+    return found
+
+
+async def _observable(machines: Machines, nodes: Sequence[str], found: NodeHosts) -> list[str]:
+    """Return the nodes that have a machine with systemd to themselves. The checks assume such a machine."""
+    networks: dict[str, str] = {}
+
+    async def inspect(node: str) -> None:
+        try:
+            networks[node] = (await machines.facts(node)).network
+            if 1 not in await _pids(machines, node, "systemd"):
+                found.unchecked[node] = "the machine does not run systemd"
+        except HostError as error:
+            found.unchecked[node] = error.message
+
+    await asyncio.gather(*map(inspect, nodes))
+    for node, network in networks.items():
+        if list(networks.values()).count(network) > 1:
+            found.unchecked[node] = "several nodes share the machine"
+    return [node for node in nodes if node not in found.unchecked]
+
+
+async def _observe(machines: Machines, nodes: Sequence[str], found: NodeHosts) -> dict[str, ObservedHost]:
+    async def surveyed(node: str, access: MachineAccess) -> LiveHost | None:
+        try:
+            host = await survey(access)
+            host.facts.name = node
+            await _drop_other_clusters(host, machines)
+        except HostError as error:
+            found.unchecked[node] = error.message
+            return None
+        return host
+
+    async with shared_connections([machines.access[node] for node in nodes]) as accesses:
+        hosts = await asyncio.gather(*map(surveyed, nodes, accesses))
+        facts = await observe([host for host in hosts if host is not None])
+    return {host.name: host for host in facts.hosts}
+
+
+async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
+    """Remove other servers and their managers from a host. Raises HostError if the node's own are not certain."""
+    node = host.facts.name
+    directory = (await machines.facts(node)).data_directory
+    patroni_pids = await _pids(machines, node, f"patroni of {directory}")
+    is_alone = sum(one.fact.program == "postgres" for one in host.services) == 1
+
+    def is_own(service: LiveService) -> bool:
+        match service.fact.program:
+            case "postgres":
+                return service.directory == directory
+            case "patroni":
+                return service.pid in patroni_pids
+            case "repmgrd":
+                return is_alone or posixpath.normpath(service.settings.get("data_directory", "")) == directory
+        return True
+
+    others = [one for one in host.services if not is_own(one)]
+    host.services = [one for one in host.services if is_own(one)]
+    if host.service("postgres") is None:
+        raise HostError("its PostgreSQL is not among the processes that ps lists")
+    if not (host.service("patroni") or host.service("repmgrd")):
+        for other in others:
+            # Without this node's manager, the checks would report that it has none.
+            if other.fact.program != "postgres":
+                raise HostError(f"the {other.fact.program} on the machine may belong to another cluster")
+    host.facts.processes = [one.fact for one in host.services]
+    other_units = {one.fact.unit for one in others} - {one.fact.unit for one in host.services}
+    host.facts.units = [unit for unit in host.facts.units if unit.name not in other_units]
+
+
+async def _pids(machines: Machines, node: str, which: str) -> list[int]:
+    agent = await machines.agent(node)
+    return [pid for pid, _state, _parent in await agent.ask("processes", which=which)]

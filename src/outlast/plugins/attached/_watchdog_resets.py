@@ -1,0 +1,45 @@
+"""Predicts whether a fault makes a watchdog reset a node's machine."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.faults.process.process_signal import MANAGER, SERVER
+from outlast.history.history import JSON
+from outlast.plugins.attached.cluster import AttachedServers
+
+_SIGNAL_FAULTS: Final = ("process_kill", "process_pause", "host_frozen", "host_power_off")
+
+
+async def reset_warnings(
+    cluster: AttachedServers, fault: str, targets: Sequence[str], params: Mapping[str, JSON]
+) -> list[str]:
+    """Return a line for each target whose machine a watchdog will or may reset. Uses ``cluster.node_hosts``."""
+    attachment, is_hook = cluster.attached.attachment, fault in cluster.attached.hooks
+    if attachment is None or not attachment.feeds_watchdog or fault not in _SIGNAL_FAULTS:
+        return []
+    manager = attachment.process
+    stops_manager = fault.startswith("host_") or params.get("process", SERVER) in (MANAGER, manager)
+    if (fault == "process_kill" and not stops_manager) or (fault == "host_power_off" and is_hook):
+        return []
+    # The manager's loop can hang in a query to a paused server.
+    cause = f"{manager} is stopped" if stops_manager else f"{manager} waits for the paused server"
+    primary, lines = await cluster.primary(), []
+    for target in targets:
+        host = cluster.node_hosts.hosts.get(target) if cluster.node_hosts else None
+        watchdog = host.watchdog if host else None
+        if watchdog and watchdog.is_armed:
+            verb = "will" if stops_manager and not is_hook else "may"
+            lines.append(
+                f"{target}: the watchdog {watchdog.device} {verb} reset this host if {cause} for longer "
+                "than the watchdog's timeout"
+            )
+        elif watchdog and (watchdog.mode == "off" or watchdog.problem):
+            continue
+        elif target == primary:  # only the leader arms its watchdog
+            lines.append(
+                f"{target}: a watchdog may reset this host while {cause}; Outlast could not observe whether "
+                "one is armed"
+            )
+    return lines
