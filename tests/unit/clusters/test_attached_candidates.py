@@ -8,6 +8,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins._deployment.facts.model import ObservedHost
 from outlast.plugins.attached import _candidates
 from outlast.plugins.attached._candidates import FailoverCandidates, NoCandidateError, find_candidates
 from outlast.plugins.attached._failover_checks import examine_failover
@@ -99,6 +101,16 @@ async def test_a_standby_that_reports_a_failed_watchdog_is_not_a_candidate(
     found = await find_candidates(cluster, VIEW)
     assert found.proven == list(proven)
     assert ("Patroni on b reports watchdog_failed" in found.refusal("b")) == ("b" not in proven)
+
+
+async def test_a_refusal_names_the_errors_of_both_the_api_and_the_host() -> None:
+    cluster = cluster_of(True, SYNC)
+    cluster.witnesses[0].statuses["c"] = {"watchdog_failed": True, "patroni": {"name": "c"}}
+    cluster.node_hosts = NodeHosts(
+        {"c": ObservedHost("c")}, [FactProblem("disk-full", "c", {"megabytes": 3})]
+    )
+    refusal = (await find_candidates(cluster, VIEW)).refusal()
+    assert "reports watchdog_failed" in refusal and "only 3 MB" in refusal
 
 
 async def test_patroni_3_takes_quorum_for_off() -> None:

@@ -56,7 +56,7 @@ class FailoverCandidates:
             configuration.
         barred: The nodes that the manager would not promote.
         manager_error: Why the manager could not be queried, or "".
-        problems: The errors on the hosts for which standbys were excluded.
+        problems: The errors for which each standby was excluded.
     """
 
     proven: list[str] = field(default_factory=list)
@@ -64,17 +64,20 @@ class FailoverCandidates:
     excluded: dict[str, str] = field(default_factory=dict)
     barred: set[str] = field(default_factory=set)
     manager_error: str = ""
-    problems: list[FactProblem] = field(default_factory=list)
+    problems: dict[str, list[FactProblem]] = field(default_factory=dict)
 
     @property
     def hint(self) -> str:
         """What to do about a refusal."""
-        return " ".join(dict.fromkeys(one.text("correction") for one in self.problems)) or HINT
+        corrections = (one.text("correction") for some in self.problems.values() for one in some)
+        return " ".join(dict.fromkeys(corrections)) or HINT
 
     def rule_out(self, name: str, problems: Sequence[FactProblem]) -> None:
-        """Exclude a standby because of some errors."""
-        self.problems += problems
-        self.excluded[name] = f"cannot take over: {', and '.join(one.text('summary') for one in problems)}"
+        """Exclude a standby because of some errors, in addition to any earlier ones."""
+        own = self.problems.setdefault(name, [])
+        own += problems
+        summaries = dict.fromkeys(one.text("summary") for one in own)
+        self.excluded[name] = f"cannot take over: {', and '.join(summaries)}"
 
     @property
     def is_any_choice_safe(self) -> bool:
