@@ -10,17 +10,17 @@ import asyncio
 import contextlib
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import Any, Final
 
 import psycopg
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
 from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
 from outlast.plugins.attached._failover_obstacles import obstacles
 from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
 from outlast.plugins.postgres.servers.remote_probe import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
@@ -233,37 +233,3 @@ async def _test(cluster: AttachedServers, primary: str, name: str, found: Failov
 async def _row(connection: Connection, query: str) -> tuple[Any, ...]:
     (row,) = await fetch_within(connection, query, scaled(REPLAY_S))
     return row
-
-
-@dataclass(slots=True)
-class Eligibility:
-    """The attached nodes that a manager would not promote now.
-
-    Attributes:
-        barred: The nodes that are configured never to be promoted.
-        absent: The nodes that the manager does not list as members.
-        asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
-        settle_s: How long the manager can take to list a standby that has just begun to stream.
-        barred_by: The setting that bars a node, such as "its tag nofailover", if it is known.
-        watchdog_failed: The nodes that report that they cannot use the watchdog which they require.
-        silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
-        lists_others: Whether the manager has members besides the nodes that it was asked about.
-    """
-
-    barred: set[str] = field(default_factory=set)
-    absent: set[str] = field(default_factory=set)
-    asynchronous: set[str] = field(default_factory=set)
-    settle_s: float = 0.0
-    barred_by: dict[str, str] = field(default_factory=dict)
-    watchdog_failed: set[str] = field(default_factory=set)
-    silent: dict[str, str] = field(default_factory=dict)
-    lists_others: bool = False
-
-
-@runtime_checkable
-class ReportsEligibility(Protocol):
-    """A manager that does not promote every streaming standby."""
-
-    async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
-        """Return which nodes the manager would not promote. Raises OSError or psycopg.Error if it is unreachable."""
-        ...

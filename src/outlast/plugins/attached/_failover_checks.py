@@ -9,7 +9,8 @@ import psycopg
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.plugins._deployment.facts.checks import FactProblem
 from outlast.plugins._deployment.facts.model import unobserved_line
-from outlast.plugins.attached._candidates import Eligibility, eligibility_reporter
+from outlast.plugins.attached._candidates import eligibility_reporter
+from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.postgres.servers.remote_probe import one_line

@@ -14,7 +14,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.plugins.attached._candidates import Eligibility
+from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.live_configuration import LiveConfiguration

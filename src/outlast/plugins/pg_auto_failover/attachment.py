@@ -16,7 +16,7 @@ import psycopg
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.plugins.attached._candidates import Eligibility
+from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import (

@@ -1,0 +1,43 @@
+"""What a manager reports about the nodes that it would promote."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Protocol, runtime_checkable
+
+from outlast.plugins.attached.spec import AttachedNode
+
+
+@dataclass(slots=True)
+class Eligibility:
+    """The attached nodes that a manager would not promote now.
+
+    Attributes:
+        barred: The nodes that are configured never to be promoted.
+        absent: The nodes that the manager does not list as members.
+        asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
+        settle_s: How long the manager can take to list a standby that has just begun to stream.
+        barred_by: The setting that bars a node, such as "its tag nofailover", if it is known.
+        watchdog_failed: The nodes that report that they cannot use the watchdog which they require.
+        silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
+        lists_others: Whether the manager has members besides the nodes that it was asked about.
+    """
+
+    barred: set[str] = field(default_factory=set)
+    absent: set[str] = field(default_factory=set)
+    asynchronous: set[str] = field(default_factory=set)
+    settle_s: float = 0.0
+    barred_by: dict[str, str] = field(default_factory=dict)
+    watchdog_failed: set[str] = field(default_factory=set)
+    silent: dict[str, str] = field(default_factory=dict)
+    lists_others: bool = False
+
+
+@runtime_checkable
+class ReportsEligibility(Protocol):
+    """A manager that does not promote every streaming standby."""
+
+    async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
+        """Return which nodes the manager would not promote. Raises OSError or psycopg.Error if it is unreachable."""
+        ...
