@@ -58,6 +58,7 @@ def cannot_run(program: str, setting: str) -> list[PermissionFact]:
         (host("b", connections=[ConnectionFact("c", 5432, "postgres", "timed out")]), False, "c"),
         (host("b", logins=[LoginFact("c", "replication", "replicator", "no entry")]), False, "c"),
         (host("a", disabled_routes=[DisabledRoute("haproxy", "primary/c", "MAINT")]), False, "c"),
+        (host("c", unlike_pooler_users=["app"]), False, "c"),
         (host("a", quorum=QuorumFact(3, 2)), True, "bc"),
         (host("a", quorum=QuorumFact(3, 2)), False, ""),
         (host("b", quorum=QuorumFact(3, 2)), True, ""),

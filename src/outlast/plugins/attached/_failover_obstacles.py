@@ -80,7 +80,7 @@ def _disables_its_host(problem: FactProblem, host: ObservedHost) -> bool:
         case "service-stopped":
             programs = (unit.program for unit in host.units if unit.name == words["unit"])
             return any(program in _NEEDED_ON_A_NEW_PRIMARY for program in programs)
-        case "pgbouncer-route-disabled":
+        case "pgbouncer-route-disabled" | "pooler-users-differ":
             return True
         case "cannot-run" | "cannot-sudo" | "cannot-ssh" if words["program"] == "postgres":
             # The server's other commands only maintain the archive.

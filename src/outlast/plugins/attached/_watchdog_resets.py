@@ -39,7 +39,7 @@ async def reset_warnings(
             continue
         elif target == primary:  # only the leader arms its watchdog
             lines.append(
-                f"{target}: a watchdog may reset this host while {cause}; Outlast could not observe whether "
+                f"{target}: a watchdog may reset this host while {cause}; Outlast could not confirm whether "
                 "one is armed"
             )
     return lines
