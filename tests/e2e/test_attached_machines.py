@@ -220,7 +220,7 @@ def test_a_dry_run_and_doctor_need_no_permission_and_change_nothing(staging: Sta
     assert checked.count("can send signals and filter packets") == 3
     assert [
         (one["state"], one["said"]) for one in json.loads(checked)["checks"] if one["check"] == "hosts"
-    ] == [("unseen", f"not checked: the machine does not run systemd ({', '.join(staging.nodes)})")]
+    ] == [("note", f"not checked: the machine does not run systemd ({', '.join(staging.nodes)})")]
     assert asyncio.run(staging.ours.view()).primary == primary
 
 

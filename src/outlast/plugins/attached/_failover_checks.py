@@ -79,6 +79,6 @@ def _coverage(hosts: NodeHosts) -> Iterator[Diagnosis]:
     if hosts.hosts and not hosts.problems:
         yield Diagnosis("hosts", CheckState.OK, f"no problems found on {', '.join(hosts.hosts)}")
     if reasons := unobserved_line({node: [reason] for node, reason in sorted(hosts.unchecked.items())}):
-        yield Diagnosis("hosts", CheckState.UNSEEN, f"not checked: {reasons}")
+        yield Diagnosis("hosts", CheckState.NOTE, f"not checked: {reasons}")
     if subjects := unobserved_line({node: host.unobserved for node, host in hosts.hosts.items()}):
-        yield Diagnosis("hosts", CheckState.UNSEEN, f"not observed: {subjects}")
+        yield Diagnosis("hosts", CheckState.NOTE, f"not observed: {subjects}")
