@@ -142,7 +142,14 @@ def take_step(cluster: PlainPatroni, remedy: Remedy, text: str, command: str, pr
             cluster.device(node).touch()
     elif not command:
         assert text.startswith(
-            ("Make this change", "Writes pause", "When you assess", "The diff omits", "Give patronictl")
+            (
+                "Make this change",
+                "Writes pause",
+                "When you assess",
+                "The diff omits",
+                "Give patronictl",
+                "UNIT is",
+            )
         ), text
     elif text.startswith("Wait until every member shows a pending restart"):
         until(lambda: all(one.get("pending_restart") for one in cluster.members()), text, poll_s=0.3)
@@ -161,7 +168,7 @@ def run_command(cluster: PlainPatroni, remedy: Remedy, command: str, node: str) 
     standby = (cluster.members("sync_standby") or cluster.members("replica", "quorum_standby"))[0]["name"]
     names = {"CLUSTER": SCOPE, "MEMBER": node, "STANDBY": standby}
     match [names.get(word, word) for word in shlex.split(command)]:
-        case ["systemctl", verb, "patroni"]:
+        case ["systemctl", verb, "UNIT"]:
             cluster.systemctl(verb, node)
         case ["patronictl", "list"]:
             assert cluster.patronictl("list").count("streaming") == 2
@@ -172,6 +179,8 @@ def run_command(cluster: PlainPatroni, remedy: Remedy, command: str, node: str) 
             values = {k.split(".")[-1]: "on" if v is True else v for k, v in remedy.settings.items()}
             for name in re.findall(r"SHOW (\w+);", command):
                 until(lambda name=name: cluster.sql(f"SHOW {name}", node) == [values[name]], name, poll_s=0.2)
+        case ["runuser", "-u", "postgres", "--", "test", "-w", "/dev/watchdog", *_]:
+            assert cluster.device(node).exists()
         case ["sync"]:
             subprocess.run(["sync"], check=True, timeout=scaled(120))
         case _:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -11,15 +10,18 @@ from pathlib import Path
 from outlast._secrets import redacted_command
 from outlast.config.serialise import to_document
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins._stack.facts import dynamic_settings
 from outlast.plugins._stack.model import Stack
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.reader import describe, known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.services import running
+from outlast.plugins._stack.steps import steps_on_hosts
+from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
 from outlast.plugins._stack.subject import AssessedCluster, _imported
 from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.plugins.postgres.editing.editor import PARAMETERS, NotEditableError
+from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.sdk import ClusterSpec, OutlastError, UnavailableError
 from outlast.systems.assessment import _REVIEW_KEY
@@ -64,14 +66,24 @@ def model_of(spec: ClusterSpec) -> ClusterSpec | None:
 
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return the diffs and steps of a fix. Its settings are applied on top of the review's corrections."""
+    """Return the diffs and steps of a fix. For a directory of hosts, the steps are commands for those hosts."""
+    changes, files = _file_changes(spec, settings), facts_of(spec)["files"]
+    if not (len(files) == 1 and has_hosts(files[0])) or not (diffs := _by_path(changes)):
+        return changes
+    steps = steps_on_hosts(stack_of(spec), stack_of(_with_diffs(spec, changes)), diffs)
+    first, *others = (replace(change, steps=()) if change.diff else change for change in changes)
+    return (replace(first, steps=(*steps, *first.steps)), *others)
+
+
+def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+    """Return a fix with general steps. Its settings are applied on top of the review's corrections."""
     others = {key: value for key, value in settings.items() if key.partition(".")[0] != _REVIEW_KEY}
     if others == settings:
         translation = translation_of(spec)
         return translation.changes(settings) if translation else ()
     corrections = _corrections(spec, [key.partition(".")[2] for key in settings.keys() - others.keys()])
     corrected = _with_diffs(spec, corrections)
-    changes = changes_of(corrected, others) if others else ()
+    changes = _file_changes(corrected, others) if others else ()
     both = patched(_by_path(changes), patched(_by_path(corrections)))
     edited = [
         _change(one.file, both.content(one.file) or b"", one.steps) if one.diff else one for one in changes
@@ -87,23 +99,9 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
 
 def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
     """Return the command that gives a running Patroni the corrections of its dynamic settings."""
-    old, new = (dict(_leaves(dynamic_settings(stack_of(one)))) for one in (spec, corrected))
-    words = []
-    for path in (one for one in old | new if old.get(one) != new.get(one)):
-        is_parameter = path[:-1] == PARAMETERS
-        words += [
-            "-p" if is_parameter else "-s",
-            f"{'.'.join(path[2 * is_parameter :])}={json.dumps(new.get(path))}",
-        ]
+    words = edit_config_options(changed_keys(*(dynamic_settings(stack_of(one)) for one in (spec, corrected))))
     command = redacted_command(["patronictl", "edit-config", *words])
     return [f"(untested) Correct the settings of the running cluster: {command}"] if words else []
-
-
-def _leaves(settings: Mapping[str, object], *path: str) -> Iterator[tuple[tuple[str, ...], object]]:
-    for key, value in settings.items():
-        yield from (
-            _leaves(value, *path, str(key)) if isinstance(value, Mapping) else [((*path, str(key)), value)]
-        )
 
 
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
@@ -135,7 +133,7 @@ def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
     """Return the cluster of the files with a fix's diffs applied. Raises UnavailableError if it needs more."""
     if known_stack(spec).document["stack"]["digest"] != facts_of(spec)["digest"]:
         raise UnavailableError("your files changed during the assessment; assess them again")
-    changes = changes_of(spec, settings)
+    changes = _file_changes(spec, settings)
     if not changes or not all(change.diff for change in changes):
         raise UnavailableError(
             "Outlast cannot make this change in your files; make it yourself, or add --translate"

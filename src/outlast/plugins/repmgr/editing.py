@@ -18,7 +18,7 @@ from outlast.sdk import ConfigError, Source
 _FENCE: Final = "child_nodes_disconnect_command"
 _RESTART: Final = pg.untested(
     "While the primary is up, restart repmgrd on one node at a time. Check first that PostgreSQL does not run inside "
-    "repmgrd's service, or it stops too: systemctl restart repmgrd"
+    "repmgrd's service, or it stops too. If its unit is named repmgrd, run: systemctl restart repmgrd"
 )
 # repmgrd connects to other nodes with the conninfo in the table repmgr.nodes, not with the one in their files.
 _REGISTER: Final = pg.untested(

@@ -11,6 +11,7 @@ from outlast.history.assessment import ConfigChange
 DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
 
 _KINDS: Final[dict[str, DiffLineKind]] = {"@": "hunk", "+": "added", "-": "removed"}
+_HOST_COMMAND: Final = re.compile(r"(.*?\bOn [\w., -]+, run as root:) (.+)", re.DOTALL)
 _INTRODUCED_COMMAND: Final = re.compile(r"((?:\(\w+\) )?[A-Z][^'\"]*?:|\(\w+\)) (.+)", re.DOTALL)
 
 
@@ -37,12 +38,15 @@ def same_edits(changes: Sequence[ConfigChange]) -> list[list[ConfigChange]]:
 def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
     """Return each distinct step as a (prose, command) pair. Either part may be empty.
 
-    A step that ends with a full stop is prose. Any other step is a command, optionally introduced by a phrase
+    Whatever follows "On HOST, run as root:" is a command, which may have several lines. Otherwise, a step that ends
+    with a full stop is prose. Any other step is a command, optionally introduced by a phrase
     that ends with a colon. A leading label in parentheses is part of the prose.
     """
     steps = []
     for step in dict.fromkeys(step for change in changes for step in change.steps):
-        if step.endswith("."):
+        if on_hosts := _HOST_COMMAND.fullmatch(step):
+            steps.append((on_hosts[1], on_hosts[2]))
+        elif step.endswith("."):
             steps.append((step, ""))
         elif introduced := _INTRODUCED_COMMAND.fullmatch(step):
             steps.append((introduced[1], introduced[2]))

@@ -230,7 +230,10 @@ def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None
             out.prose(f"Change {files} in the same way as {first.file}.", lead=_BULLET)
     for text, command in steps_of(changes):
         out.prose(text, lead=_BULLET)
-        if command:
+        if "\n" in command:  # an indent would change its here-documents
+            for line in command.split("\n"):
+                out.line((line, ""))
+        elif command:
             out.line(("     ", "") if text else _BULLET, (command, ""))
 
 

@@ -9,9 +9,13 @@ from outlast.plugins.patroni.settings import may_lead, member_tags
 from outlast.plugins.postgres.editing._untested import untested
 
 _EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
-_RESTART_PATRONI: Final = "systemctl restart patroni"
+_RESTART_PATRONI: Final = "systemctl restart UNIT"
 CTL_CONFIG: Final = (
     "Give patronictl your patroni.yml: add -c FILE before the subcommand, or set PATRONICTL_CONFIG_FILE."
+)
+_UNIT_NAME: Final = (
+    "UNIT is the service that runs Patroni, such as patroni or patroni@15-main. "
+    "systemctl list-units --state=running shows its name."
 )
 _RESTART_POSTGRESQL: Final = "patronictl restart --pending CLUSTER MEMBER"
 
@@ -49,7 +53,11 @@ def restart_postgresql(spec: ClusterSpec) -> list[str]:
 
 
 def with_ctl_config(steps: list[str]) -> list[str]:
-    """Return the steps with CTL_CONFIG once, before the first that runs patronictl."""
-    steps = [step for step in steps if step != CTL_CONFIG]
-    first = next((index for index, step in enumerate(steps) if "patronictl " in step), None)
-    return steps if first is None else [*steps[:first], CTL_CONFIG, *steps[first:]]
+    """Return the steps with a note before the first that runs patronictl, and before the first that names UNIT."""
+    return _with_note(_with_note(steps, CTL_CONFIG, "patronictl "), _UNIT_NAME, " UNIT")
+
+
+def _with_note(steps: list[str], note: str, word: str) -> list[str]:
+    steps = [step for step in steps if step != note]
+    first = next((index for index, step in enumerate(steps) if word in step), None)
+    return steps if first is None else [*steps[:first], note, *steps[first:]]

@@ -33,8 +33,12 @@ from outlast.plugins.postgres.importers.kubernetes import lookup
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
 WATCHDOG_DEVICE: Final = untested(
     "On every node, provide a watchdog device that survives reboots and that no other program holds open. For "
-    'softdog, run "systemctl edit patroni" and add two lines under [Service]: "ExecStartPre=-+/sbin/modprobe softdog" '
-    'and "ExecStartPre=-+/bin/chown postgres /dev/watchdog".'
+    'softdog, run "systemctl edit UNIT" and add two lines under [Service]: "ExecStartPre=-+/sbin/modprobe softdog" '
+    'and "ExecStartPre=-+/bin/chown postgres /dev/watchdog". Then run those two commands once by hand.'
+)
+_DEVICE_CHECK: Final = untested(
+    "On every node, check that the user who runs Patroni can use the device, and stop here if this fails: "
+    "runuser -u postgres -- test -w /dev/watchdog && echo usable"
 )
 # Patroni keeps its null watchdog across a reload: Watchdog.reload_config in its watchdog/base.py.
 _NO_RELOAD: Final = "Do not reload Patroni, because that can demote the primary or prevent a failover."
@@ -45,7 +49,7 @@ _SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
     ("synchronous_mode_strict",): False,
     ("synchronous_node_count",): 1,
 }
-RELOAD: Final = "reload Patroni: systemctl reload patroni"
+RELOAD: Final = "reload Patroni: systemctl reload UNIT"
 
 
 def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
@@ -140,7 +144,12 @@ def _activation(change: SettingsChange, edits: Sequence[str]) -> list[str]:
     """Return the steps that put edits of the nodes' own files into effect."""
     if not _enables_watchdog(change):
         return [f"{edit}, and {RELOAD}" for edit in edits]
-    return [WATCHDOG_DEVICE, f"{'. '.join(edits)}. {_NO_RELOAD}", *restart_patroni(change.after)]
+    return [
+        WATCHDOG_DEVICE,
+        _DEVICE_CHECK,
+        f"{'. '.join(edits)}. {_NO_RELOAD}",
+        *restart_patroni(change.after),
+    ]
 
 
 def _shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[list[str], list[str]]:

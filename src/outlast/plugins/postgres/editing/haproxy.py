@@ -21,7 +21,8 @@ _SERVER_OPTIONS: Final = {
 }
 _SERVER_LINES: Final = ("default-server", "server", "server-template")
 _RELOAD: Final = untested(
-    "Reload every HAProxy instance. Open sessions get the change only when they reconnect: systemctl reload haproxy"
+    "Reload every HAProxy instance. Open sessions get the change only when they reconnect. If its unit has the usual "
+    "name, run: systemctl reload haproxy"
 )
 
 

@@ -1,0 +1,59 @@
+"""The steps that apply a fix on the user's own hosts. They follow from the difference between two stacks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import running
+from outlast.plugins._stack.steps import programs, servers
+from outlast.plugins._stack.steps.file_edits import FileEdit, edits_of, script_steps
+from outlast.plugins._stack.steps.owners import is_server_file, owner_of
+from outlast.plugins._stack.steps.patroni import PatroniRollout, changed_keys
+
+_INTRODUCTION: Final = (
+    "The diff is for your copy of the files. The next steps make the same change on your hosts. Run them in order, "
+    "on one host at a time, and stop if one fails. It is safe to repeat them."
+)
+
+
+def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> list[str]:
+    """Return all steps of a fix, in order. diffs: what makes the second stack of the first, by the copy's path."""
+    edits = edits_of(before, diffs)
+    of_servers = [edit for edit in edits if is_server_file(edit)]
+    of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]
+    others = [edit for edit in edits if edit not in of_servers and not _is_patroni_config(edit)]
+    patroni = PatroniRollout(before, after, of_patroni, of_servers)
+    parameters = patroni.parameters() | _server_parameters(before, after)
+    queried = [*(edit.host.name for edit in of_servers), *(host for host, own in parameters.items() if own)]
+    return [
+        _INTRODUCTION,
+        *script_steps(edits),
+        *servers.function_steps(before, queried),
+        *patroni.preparation(),
+        *servers.edit_steps(before, of_servers),
+        *programs.edit_steps(before, others),
+        *patroni.changes(),
+        *servers.parameter_steps(parameters),
+    ]
+
+
+def _is_patroni_config(edit: FileEdit) -> bool:
+    owner = owner_of(edit)
+    return bool(owner and owner.program == "patroni" and owner.config == edit.stack_path)
+
+
+def _server_parameters(before: Stack, after: Stack) -> dict[str, dict[str, object]]:
+    """Return the parameters that change on the servers that Patroni does not manage, by host."""
+    managed = {one.host.name for one in running(after, "patroni")}
+    old = {one.host.name: one.settings() for one in running(before, "postgres")}
+    return {
+        one.host.name: {
+            path[0]: value
+            for path, value in changed_keys(old.get(one.host.name, {}), one.settings()).items()
+            if value is not None
+        }
+        for one in running(after, "postgres")
+        if one.host.name not in managed
+    }

@@ -1,0 +1,164 @@
+"""Makes a fix's edits in the real files, which hold other passwords than the copies, with only sh and awk."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from difflib import SequenceMatcher
+from pathlib import Path
+from typing import Final
+
+from outlast.plugins._stack.facts import host_facts
+from outlast.plugins._stack.model import DATA_FILES, Stack, StackHost
+from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.steps.shell import WORK_DIRECTORY, host_steps, saved
+from outlast.plugins.postgres.editing.diff import _hidden
+
+_START: Final = "(start of the file)"
+_END: Final = "(end of the file)"
+_KEY: Final = re.compile(r"\s*([A-Za-z_][\w.-]*)(\s*[:=]|\s)")
+_SCRIPT: Final = rf"""# sh edit FILE [CHECK...] < CHANGES. A change starts with @@, and each of its lines with a mark:
+# " " keep, "-" remove, "+" add, "?" keep any line, "!" no line may start with this yet.
+set -e; umask 077; file=$1; shift; work={WORK_DIRECTORY}
+trap 'rm -f $work/new' EXIT
+awk 'function find(c, skip,  start, at, i, found, count) {{
+    for (start = 1; start <= n; start++) {{
+      at = start
+      for (i = 1; at && i <= size[c]; i++) if (mark[c, i] != skip && mark[c, i] != "!")
+        at = at <= n && (mark[c, i] == "?" || line[at] == text[c, i] cr) ? at + 1 : 0
+      if (at) {{ found = start; count++ }}
+    }}
+    return count == 1 ? found : 0
+  }}
+  NR == FNR {{ if ($0 == "@@") changes++; else {{ i = ++size[changes]; mark[changes, i] = substr($0, 1, 1)
+    text[changes, i] = substr($0, 2) }}; next }}
+  {{ line[n = FNR + 1] = $0 }}
+  END {{
+    cr = line[2] ~ /\r$/ ? "\r" : ""; line[1] = "{_START}" cr; line[++n] = "{_END}" cr
+    for (c = 1; c <= changes; c++) if (find(c, "-") == 0) {{
+      if ((at = find(c, "+")) == 0) exit 1
+      for (i = 1; i <= size[c]; i++)
+        if (mark[c, i] == "!") {{ for (j in line) if (index(line[j], text[c, i]) == 1) exit 1 }}
+        else if (mark[c, i] == "+") added[at] = added[at] text[c, i] cr "\n"
+        else removed[at++] = mark[c, i] == "-"
+    }}
+    for (j = 2; j <= n; j++) printf "%s%s", added[j], (j == n || removed[j] ? "" : line[j] "\n")
+  }}' - "$file" > $work/new || {{ echo "$file differs from the tested copy. Assess it again." >&2; exit 1; }}
+if cmp -s "$file" $work/new; then echo "$file already has the change."; exit 0; fi
+cp -p --parents --backup=numbered "$file" $work
+cat $work/new > "$file"
+"$@" > $work/check.log 2>&1 || {{
+  cat "$work$file" > "$file"; echo "The check failed, so $file was restored. See $work/check.log." >&2; exit 1
+}}"""
+
+
+@dataclass(frozen=True, slots=True)
+class FileEdit:
+    """An edit of one file. path: on the real host. stack_path: in ``host.files``. old, new: the copy's lines."""
+
+    host: StackHost
+    path: str
+    stack_path: str
+    old: list[str]
+    new: list[str]
+
+    @property
+    def keys(self) -> set[str]:
+        """The first word of each line that is added or removed."""
+        lines = set(self.old) ^ set(self.new)
+        return {key[1] for line in lines if (key := _KEY.match(line))}
+
+
+def edits_of(stack: Stack, diffs: Mapping[str, str]) -> list[FileEdit]:
+    """Return the edits of the hosts' files. diffs: by the path of the copy."""
+    snapshot = patched(diffs)
+    return [
+        FileEdit(
+            host, _real_path(stack, host, path), path, _lines(Path(file.origin).read_bytes()), _lines(new)
+        )
+        for host in stack.hosts
+        for path, file in host.files.items()
+        if file.origin and (new := snapshot.content(file.origin)) is not None
+    ]
+
+
+def _lines(content: bytes) -> list[str]:
+    return re.split(r"\r?\n", re.sub(r"\r?\n\Z", "", content.decode("utf-8", "surrogateescape")))
+
+
+def _real_path(stack: Stack, host: StackHost, path: str) -> str:
+    if path.startswith(f"{DATA_FILES}/"):
+        return host_facts(host)["data"].rstrip("/") + path.removeprefix(DATA_FILES)
+    observed = stack.observed.host(host.name) if stack.observed else None
+    unit_files = (file for unit in (observed.units if observed else ()) for file in unit.files)
+    return next((file for file in unit_files if f"/usr{file}" == path), path)  # the copy has no /lib
+
+
+def script_steps(edits: Sequence[FileEdit]) -> list[str]:
+    """Return the step that saves the script which ``edit_command`` runs."""
+    text = (
+        f"Save the script that edits your files. It keeps their owner and mode, and a backup in {WORK_DIRECTORY}. "
+        "It refuses a file that has changed around the edit."
+    )
+    return host_steps(text, {edit.host.name: saved("edit", _SCRIPT) for edit in edits}, is_tested=True)
+
+
+def edit_command(edit: FileEdit, check: Sequence[str] = ()) -> list[str]:
+    """Return the lines that make an edit, and undo it if the command ``check`` then fails."""
+    return [f"sh {WORK_DIRECTORY}/edit {shlex.join([edit.path, *check])} <<'END'", *_changes(edit), "END"]
+
+
+def _changes(edit: FileEdit) -> Iterator[str]:
+    """Yield the script's input. Each change has enough context to fit one place, before and after the edit."""
+    old, new = [_START, *edit.old, _END], [_START, *edit.new, _END]
+    hidden = {index + 1 for index in _hidden(edit.old)}
+    hidden |= {index for index, line in enumerate(old) if line.startswith("\ufeff")}
+    marked: list[str] = []
+    for kind, old_start, old_end, start, end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
+        if kind == "equal":
+            marked += ["?" if index in hidden else f" {old[index]}" for index in range(old_start, old_end)]
+        else:
+            marked += [f"-{line}" for line in old[old_start:old_end]]
+            marked += [f"+{line}" for line in new[start:end]]
+    spans: list[range] = []
+    for index in (index for index, line in enumerate(marked) if line[0] in "+-"):
+        if not spans or index >= spans[-1].stop:
+            span = _with_context(marked, index, old, new, is_ini=edit.path.endswith(".ini"))
+            while spans and span.start < spans[-1].stop:
+                span = range(min(span.start, spans.pop().start), span.stop)
+            spans.append(span)
+    for span in spans:
+        change = marked[span.start : span.stop]
+        keys = (key[0] for line in change if line[0] == "+" and (key := _KEY.match(line[1:])))
+        is_nested = any(line[0] == "+" and line.endswith(":") for line in change)
+        absent = [key for key in dict.fromkeys(keys) if not any(line.startswith(key) for line in old)]
+        yield from ["@@", *(f"!{key}" for key in absent[: 1 if is_nested else None]), *change]
+
+
+def _with_context(
+    marked: Sequence[str], index: int, old: list[str], new: list[str], *, is_ini: bool
+) -> range:
+    """Return the lines around a changed one that identify its place."""
+    is_appended = (
+        not is_ini and marked[index][1:2].isalpha() and all(line[0] == "+" for line in marked[index:-1])
+    )
+    start, stop = index - (not is_appended), index + 1
+    while True:
+        while marked[start][0] in "+-" and not (is_appended and start == index):
+            start -= 1
+        while marked[stop - 1][0] in "+-":
+            stop += 1
+        before, after = ([line for line in marked[start:stop] if line[0] != other] for other in "+-")
+        counts = _count(before, old), _count(after, old), _count(after, new)
+        if counts == (1, 0, 1) or stop - start == len(marked):
+            return range(start, stop)
+        start, stop = max(start - 1, 0), min(stop + 1, len(marked))
+
+
+def _count(marked: Sequence[str], lines: Sequence[str]) -> int:
+    return sum(
+        all(wanted == "?" or wanted[1:] == lines[start + offset] for offset, wanted in enumerate(marked))
+        for start in range(len(lines) - len(marked) + 1)
+    )

@@ -1,0 +1,62 @@
+"""Which service reads an edited file."""
+
+from __future__ import annotations
+
+from pathlib import PurePosixPath
+from typing import Final
+
+from outlast.plugins._stack.services import HostService, services_of
+from outlast.plugins._stack.steps.file_edits import FileEdit
+
+_READ_AT_START: Final = ("ExecStart", "Environment", "EnvironmentFile", "User", "Group", "WorkingDirectory")
+_SERVER_FILES: Final = (
+    "pg_hba.conf",
+    "pg_ident.conf",
+    "postgresql.conf",
+    "postgresql.base.conf",
+    "postgresql.auto.conf",
+)
+
+
+def is_unit_file(edit: FileEdit) -> bool:
+    """Return whether systemd itself reads the file."""
+    return "/systemd/system/" in edit.path
+
+
+def is_server_file(edit: FileEdit) -> bool:
+    """Return whether PostgreSQL reads the file."""
+    path = PurePosixPath(edit.stack_path)
+    main_files = edit.host.matching("*/postgresql.conf") + edit.host.matching("*/postgresql.base.conf")
+    is_included = path.suffix == ".conf" and any(
+        path.is_relative_to(PurePosixPath(one).parent) for one in main_files
+    )
+    return path.name in _SERVER_FILES or (is_included and owner_of(edit, by_directory=False) is None)
+
+
+def owner_of(edit: FileEdit, *, by_directory: bool = True) -> HostService | None:
+    """Return the service whose configuration, variables or unit a file holds. PostgreSQL's files have none.
+
+    Args:
+        by_directory: Also accept a file in the service's own directory, which its main file may include.
+    """
+    services, path = services_of(edit.host), edit.stack_path
+    for service in services:
+        unit_files = (line.path for lines in service.unit.directives.values() for line in lines)
+        variable_files = (one.lstrip("-") for one in service.unit.all("EnvironmentFile"))
+        config = "" if service.program == "postgres" else service.config
+        if path in (config, *unit_files, *variable_files):
+            return service
+    for service in services if by_directory else ():
+        directory = PurePosixPath(service.config).parent
+        is_own = service.program != "postgres" and str(directory) not in (".", "/", "/etc", "/etc/default")
+        if is_own and PurePosixPath(path).is_relative_to(directory):
+            return service
+    return None
+
+
+def changes_process(edit: FileEdit) -> bool:
+    """Return whether an edit changes how a service's process is started, so that a reload is not enough."""
+    if is_unit_file(edit):
+        return bool(edit.keys.intersection(_READ_AT_START))
+    owner = owner_of(edit)
+    return bool(owner and edit.path in (one.lstrip("-") for one in owner.unit.all("EnvironmentFile")))

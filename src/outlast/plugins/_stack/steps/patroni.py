@@ -1,0 +1,293 @@
+"""The steps that change a running Patroni cluster. Each finds the roles itself, and skips what is done."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final
+
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins._stack.facts import dynamic_settings, is_on, sync_of
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import running
+from outlast.plugins._stack.steps import watchdog
+from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
+from outlast.plugins._stack.steps.owners import changes_process
+from outlast.plugins._stack.steps.patroni_node import (
+    FUNCTIONS_FILE,
+    LOAD_FUNCTIONS,
+    PatroniHost,
+    functions,
+    patroni_version,
+)
+from outlast.plugins._stack.steps.shell import host_steps, saved
+from outlast.plugins.postgres.editing.editor import PARAMETERS
+from outlast.plugins.postgres.editing.postgresql_conf import _NEED_RESTART
+
+KeyPath = tuple[str, ...]
+
+_INTRODUCED_IN: Final = {
+    "synchronous_node_count": (2, 0),
+    "failsafe_mode": (3, 0),
+    "failover_priority": (3, 2),
+    "member_slots_ttl": (4, 0),
+}
+_NAMES_BEFORE_3: Final = {
+    "primary_start_timeout": "master_start_timeout",
+    "primary_stop_timeout": "master_stop_timeout",
+}
+_RELOADED_SECTIONS: Final = ("tags", "postgresql", "restapi", "ctl", "log")
+_READ_AT_START: Final = ("data_dir", "config_dir", "bin_dir", "pgpass")
+
+
+def changed_keys(old: Mapping[str, object], new: Mapping[str, object]) -> dict[KeyPath, object]:
+    """Return the new value of each key that differs. A removed key has None."""
+    before, after = dict(_leaves(old)), dict(_leaves(new))
+    changed = {path: after.get(path) for path in before | after if before.get(path) != after.get(path)}
+    return {path: value for path, value in changed.items() if path in after or dig(new, *path) is None}
+
+
+def _leaves(settings: Mapping[str, object], *path: str) -> Iterator[tuple[KeyPath, object]]:
+    for key, value in settings.items():
+        if isinstance(value, Mapping):
+            yield from _leaves(value, *path, str(key))
+        else:
+            yield (*path, str(key)), value
+
+
+def edit_config_options(settings: Mapping[KeyPath, object]) -> list[str]:
+    """Return the options of ``patronictl edit-config`` for some dynamic settings."""
+    words = []
+    for path, value in settings.items():
+        option, name = ("-p", path[-1]) if path[:-1] == PARAMETERS else ("-s", ".".join(path))
+        words += [option, f"{name}={json.dumps(value)}"]
+    return words
+
+
+class PatroniRollout:
+    """The steps for the dynamic configuration, and for the edits of the files that Patroni's service reads."""
+
+    def __init__(
+        self, before: Stack, after: Stack, edits: Sequence[FileEdit], server_edits: Sequence[FileEdit]
+    ) -> None:
+        self._server_keys = {key.lower() for edit in server_edits for key in edit.keys}
+        self._before, self._after, self._edits = before, after, edits
+        self._nodes = [PatroniHost.of(service) for service in running(after, "patroni")]
+        old = {one.host.name: PatroniHost.of(one) for one in running(before, "patroni")}
+        self._dynamic = changed_keys(dynamic_settings(before), dynamic_settings(after))
+        self._own = {
+            node.name: changed_keys(old.get(node.name, node).settings, node.settings) for node in self._nodes
+        }
+        self._watched = [
+            node
+            for node in self._nodes
+            if watchdog.requires_watchdog(node)
+            and any(path[0] == "watchdog" for path in self._own[node.name])
+        ]
+        self._is_synchronous = str(
+            dynamic_settings(after).get("synchronous_mode")
+        ).lower() == "quorum" or is_on(dynamic_settings(after).get("synchronous_mode"))
+
+    def preparation(self) -> list[str]:
+        """Return the steps that come before any setting changes."""
+        if not (self._dynamic or self._edits or self._restarts_servers()):
+            return []
+        is_risky = sync_of(self._before) != sync_of(self._after) or any(map(self._restart_files, self._nodes))
+        return [
+            *host_steps(
+                "Save the checks that the next steps use.",
+                {node.name: saved(FUNCTIONS_FILE, functions(node, self._nodes)) for node in self._nodes},
+                is_tested=True,
+            ),
+            *self._steps(
+                "Check that Patroni runs"
+                + ", and that every standby streams from one primary" * is_risky
+                + ".",
+                lambda node: [f"systemctl is-active {node.unit}", *["wait_for is_healthy"] * is_risky],
+            ),
+            *self._version_checks(),
+            *watchdog.device_steps(self._watched),
+        ]
+
+    def changes(self) -> list[str]:
+        """Return the steps that make the change and check it."""
+        return [
+            *self._dynamic_steps(),
+            *self._edit_steps(),
+            *self._restart_steps(),
+            *watchdog.armed_steps(self._watched),
+            *self._server_restart_steps(),
+        ]
+
+    def parameters(self) -> dict[str, dict[str, object]]:
+        """Return the PostgreSQL parameters that change, by host. A node's own file overrides the DCS."""
+        return {
+            node.name: {
+                path[-1]: value
+                for path, value in (self._dynamic | self._own[node.name]).items()
+                if path[:-1] == PARAMETERS and value is not None
+            }
+            for node in self._nodes
+        }
+
+    def _steps(
+        self, text: str, command: Callable[[PatroniHost], list[str]], *, is_tested: bool = True
+    ) -> list[str]:
+        commands = {node.name: [LOAD_FUNCTIONS, *lines] for node in self._nodes if (lines := command(node))}
+        return host_steps(text, commands, is_tested=is_tested)
+
+    def _step_on_one(self, text: str, lines: list[str], *, is_tested: bool = True) -> list[str]:
+        return host_steps(text, {self._nodes[0].name: [LOAD_FUNCTIONS, *lines]}, is_tested=is_tested)
+
+    def _version_checks(self) -> Iterator[str]:
+        """Patroni silently ignores a setting that it does not know."""
+        names = {
+            path[-1] for keys in (self._dynamic, *self._own.values()) for path, value in keys.items() if value
+        }
+        for name in sorted(names & _INTRODUCED_IN.keys()):
+            needed = ".".join(map(str, _INTRODUCED_IN[name]))
+            check = f"{{ echo {needed}; ctl version | grep -o '[0-9][0-9.]*'; }} | sort -CV"
+            commands = {
+                node.name: [LOAD_FUNCTIONS, "ctl version", check]
+                for node in self._nodes
+                if patroni_version(self._before, node.name) < _INTRODUCED_IN[name]
+            }
+            yield from host_steps(
+                f"Patroni ignores {name} before {needed}. If this check fails, upgrade it.", commands
+            )
+
+    def _dynamic_steps(self) -> list[str]:
+        if not self._dynamic:
+            return []
+        first, settings = self._nodes[0], self._dynamic
+        if any((0,) < patroni_version(self._before, node.name) < (3,) for node in self._nodes):
+            settings = {
+                (_NAMES_BEFORE_3.get(path[0], path[0]), *path[1:]): value for path, value in settings.items()
+            }
+        checks = [
+            shlex.join(["wait_for", "all_have", f"{json.dumps(path[-1])}: {json.dumps(value)}"])
+            for path, value in settings.items()
+            if isinstance(value, str | int)
+        ]
+        if (
+            self._is_synchronous
+            and len(self._nodes) > 1
+            and any(path[0].startswith("synchronous") for path in settings)
+        ):
+            checks.append("wait_for has_sync_standby")
+        pause = self._is_synchronous and ("postgresql", "use_slots") in settings
+        return self._step_on_one(
+            "Change the dynamic configuration, and wait until every member has it."
+            + " Writes pause briefly while a synchronous standby reconnects to use its slot." * pause,
+            [
+                f"ctl edit-config --force --quiet {shlex.join(edit_config_options(settings))} {first.cluster}",
+                *checks,
+            ],
+        )
+
+    def _restart_files(self, node: PatroniHost) -> str:
+        """Return a node's edited files, quoted for the shell, if its Patroni must restart. Otherwise, return ""."""
+        edits = [edit for edit in self._edits if edit.host.name == node.name]
+        needs_restart = any(map(changes_process, edits)) or any(
+            path[0] not in ("bootstrap", *_RELOADED_SECTIONS) or path[-1] in _READ_AT_START
+            for path in self._own[node.name]
+        )
+        return shlex.join(edit.path for edit in edits) if needs_restart else ""
+
+    def _edit_steps(self) -> list[str]:
+        def edit(node: PatroniHost) -> list[str]:
+            check = ["sh", "-c", f"{LOAD_FUNCTIONS}; ctl list"]
+            edits = (
+                one
+                for one in self._edits
+                if one.host.name == node.name and one.stack_path == node.service.config
+            )
+            return [line for one in edits for line in edit_command(one, check)]
+
+        def reload(node: PatroniHost) -> list[str]:
+            if self._restart_files(node) or all(path[0] == "bootstrap" for path in self._own[node.name]):
+                return []
+            return [f"systemctl kill --kill-who=main -s HUP {node.unit}", "wait_for has_primary"]
+
+        warning = " Do not reload Patroni, because that can demote the primary or prevent a failover."
+        return [
+            *host_steps(
+                "Edit Patroni's file." + warning * bool(self._watched),
+                {node.name: edit(node) for node in self._nodes},
+                is_tested=True,
+            ),
+            *self._steps("Reload Patroni.", reload, is_tested=False),
+        ]
+
+    def _restart_steps(self) -> list[str]:
+        """Restart each Patroni that started before its files changed, and the primary's after a switchover."""
+        sync = ["wait_for has_sync_standby"] if self._is_synchronous and len(self._nodes) > 1 else []
+
+        def guarded(role: str, *lines: str) -> Callable[[PatroniHost], list[str]]:
+            def command(node: PatroniHost) -> list[str]:
+                own = [line.format(unit=node.unit, cluster=node.cluster) for line in lines]
+                body = [
+                    f"  {line}" for line in ("wait_for is_healthy", *sync, *own, "wait_for is_healthy", *sync)
+                ]
+                files = self._restart_files(node)
+                return [f"if {role} && ! started_after {files}; then", *body, "fi"] if files else []
+
+            return command
+
+        def check(node: PatroniHost) -> list[str]:
+            files = self._restart_files(node)
+            return [f"started_after {files}", "wait_for is_healthy"] if files else []
+
+        restart = "systemctl restart {unit}"
+        steps = self._steps(
+            "Restart Patroni on each standby in turn, and wait until it streams again. This skips the primary."
+            + " Writes pause if no other standby can confirm them." * self._is_synchronous,
+            guarded("is_standby", restart),
+        )
+        if sum(not is_on(dig(node.settings, "tags", "nofailover")) for node in self._nodes) > 1:
+            steps += self._steps(
+                "Switch over, and restart Patroni on the former primary. This skips the other hosts. "
+                "Writes pause and sessions are closed.",
+                guarded(
+                    "! is_standby",
+                    "ctl switchover --force {cluster}",
+                    "wait_for is_standby",
+                    "wait_for is_healthy",
+                    restart,
+                ),
+            )
+        else:
+            text = (
+                "Restart Patroni on the primary. This skips the other hosts. Writes pause until it is back."
+            )
+            steps += self._steps(text, guarded("! is_standby", restart), is_tested=False)
+        return steps + self._steps(
+            "Check that every Patroni has restarted, and that the cluster is healthy.", check
+        )
+
+    def _restarts_servers(self) -> bool:
+        names = self._server_keys.union(*self.parameters().values())
+        return bool(self._nodes) and any(map(_NEED_RESTART.fullmatch, names))
+
+    def _server_restart_steps(self) -> list[str]:
+        if not self._restarts_servers():
+            return []
+        restart = "ctl restart --force --pending"
+        cluster, loop_wait_s = self._nodes[0].cluster, dynamic_settings(self._before).get("loop_wait", 10)
+        return self._step_on_one(
+            "Restart PostgreSQL where a setting waits for that, standbys first. Writes pause and sessions are closed.",
+            [
+                f"sleep {shlex.quote(str(loop_wait_s))}  # loop_wait: every member notices the change",
+                "wait_for is_healthy",
+                *(
+                    [f"{restart} --role replica {cluster}", "wait_for is_healthy"]
+                    if len(self._nodes) > 1
+                    else []
+                ),
+                f"{restart} {cluster}",
+                "wait_for is_healthy",
+                "wait_for none_reports pending_restart",
+            ],
+            is_tested=False,
+        )

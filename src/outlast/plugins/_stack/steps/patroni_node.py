@@ -1,0 +1,130 @@
+"""What the steps know about the hosts that run Patroni, and the shell functions with which they check them."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Any, Final
+
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins._stack.facts import host_facts, patroni_settings
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import HostService
+from outlast.plugins._stack.steps.shell import WAIT_FOR, WAIT_S, WORK_DIRECTORY
+
+FUNCTIONS_FILE: Final = "patroni.sh"
+LOAD_FUNCTIONS: Final = f". {WORK_DIRECTORY}/{FUNCTIONS_FILE}"
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniHost:
+    """A host that runs Patroni. settings: its own, with the fix applied."""
+
+    service: HostService
+    settings: dict[str, Any]
+
+    @classmethod
+    def of(cls, service: HostService) -> PatroniHost:
+        """Read a service's settings."""
+        return cls(service, patroni_settings(service))
+
+    @property
+    def name(self) -> str:
+        """The host's name."""
+        return self.service.host.name
+
+    @property
+    def unit(self) -> str:
+        """The name of Patroni's unit, quoted for the shell."""
+        return shlex.quote(self.service.unit.name)
+
+    @property
+    def cluster(self) -> str:
+        """The arguments that name the cluster for patronictl."""
+        group = dig(self.settings, "citus", "group")
+        scope = [str(self.settings["scope"])] if self.settings.get("scope") else []
+        return shlex.join([*(["--group", str(group)] if group is not None else []), *scope])
+
+    @property
+    def patronictl(self) -> list[str]:
+        """The program, which is beside the one that the user's own unit starts."""
+        host, starts = self.service.host, self.service.unit.directives.get("ExecStart", ())
+        argv = self.service.argv if any(host.files[one.path].origin for one in starts) else []
+        programs = [
+            path for path in map(PurePosixPath, argv[:2]) if re.fullmatch(r"patroni|python[\d.]*", path.name)
+        ]
+        return [str(programs[-1].with_name("patronictl")) if programs else "patronictl"]
+
+    @property
+    def api_url(self) -> str:
+        """Where the other members reach its REST API."""
+        api = self.settings.get("restapi")
+        address = str(dig(api, "connect_address") or dig(api, "listen") or ":8008")
+        address = re.sub(r"^(0\.0\.0\.0|\*|\[?::\]?)?(?=:\d+$)", self.service.host.address, address)
+        return f"{'https' if dig(api, 'certfile') else 'http'}://{address}"
+
+    @property
+    def has_variables(self) -> bool:
+        """Whether its unit holds a part of its configuration."""
+        names = self.service.unit.environment(self.service.host.text)
+        return any(name.startswith("PATRONI_") for name in names)
+
+
+def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
+    """Return the version of a host's Patroni, or () if it is not known."""
+    observed, listing = (
+        stack.observed.host(host) if stack.observed else None,
+        Path(stack.origin, "versions.txt"),
+    )
+    texts = [one.version for one in (observed.processes if observed else ()) if one.program == "patroni"]
+    if listing.is_file():
+        texts += re.findall(rf"(?m)^{re.escape(host)} patroni:(.*)", listing.read_text(errors="replace"))
+    found = re.search(r"\d+(\.\d+)+", " ".join(texts))
+    return tuple(map(int, found[0].split("."))) if found else ()
+
+
+def functions(node: PatroniHost, nodes: Sequence[PatroniHost]) -> str:
+    """Return a host's shell functions. They ask the running cluster, because roles change."""
+    members = "|".join(
+        re.sub(r"([][.*+?(){}|^$\\])", r"\\\1", host_facts(one.service.host)["member"]) for one in nodes
+    )
+    streaming = shlex.quote(f'"application_name": "({members})"[^}}]*"state": "streaming"[^}}]*')
+    urls = shlex.join(one.api_url for one in nodes)
+    signal = shlex.quote(f"{host_facts(node.service.host)['data']}/standby.signal")
+    return f"""\
+{WAIT_FOR}
+property() {{ TZ=UTC systemctl show -p "$1" {node.unit} | cut -d= -f2-; }}
+{_ctl(node)}
+ask() {{ for url in {urls}; do {_curl(node)} "$url/$1" && echo; done; true; }}
+standbys() {{ ask patroni | grep -oE {streaming}; }}
+has_primary() {{ [ "$(ask primary | grep -c .)" = 1 ]; }}
+all_stream() {{ [ "$(standbys | cut -d, -f1 | sort -u | wc -l)" = {len(nodes) - 1} ]; }}
+none_reports() {{ [ "$(ask patroni | grep -cv "$1")" = {len(nodes)} ]; }}
+is_healthy() {{ has_primary && all_stream && none_reports watchdog_failed; }}
+has_sync_standby() {{ ask synchronous | grep -q . || ask quorum | grep -q '"quorum_standby"'; }}
+all_have() {{ [ "$(ask config | grep -cF -e "$1," -e "$1}}")" = {len(nodes)} ]; }}
+is_standby() {{ [ -e {signal} ]; }}
+started_after() {{ [ "$(find -L "$@" ! -newermt "$(property ExecMainStartTimestamp) + 1 second" | wc -l)" = $# ]; }}"""
+
+
+def _ctl(node: PatroniHost) -> str:
+    command = f'timeout {WAIT_S} {shlex.join([*node.patronictl, "-c", node.service.config])} "$@"'
+    if not node.has_variables:
+        return f"ctl() {{ {command}; }}"
+    variables = "tr '\\0' '\\n' < /proc/$(property MainPID)/environ | grep ^PATRONI_"
+    return f'ctl() {{ {variables} | {{ while IFS= read -r one; do export "$one"; done; {command}; }}; }}'
+
+
+def _curl(node: PatroniHost) -> str:
+    """These requests only read, and send no password, so the server's certificate is not verified."""
+    words = ["curl", "-sf", "-m", "5", "--noproxy", "*"]
+    if dig(node.settings, "restapi", "certfile"):
+        words.append("--insecure")
+    if dig(node.settings, "restapi", "verify_client") == "required":
+        section = node.settings["ctl" if dig(node.settings, "ctl", "certfile") else "restapi"]
+        for option, key in (("--cert", "certfile"), ("--key", "keyfile")):
+            words += [option, str(section[key])] if section.get(key) else []
+    return shlex.join(words)

@@ -1,0 +1,125 @@
+"""The steps for the files of proxies, stores, repmgr and systemd."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final
+
+from outlast.plugins._stack.facts import host_facts
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.services import HostService, running
+from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
+from outlast.plugins._stack.steps.owners import changes_process, is_unit_file, owner_of
+from outlast.plugins._stack.steps.shell import WAIT_S, host_steps
+
+_RELOADED: Final = ("haproxy", "keepalived", "pgbouncer")
+_PGBOUNCER_READS_AT_START: Final = {"listen_addr", "listen_port", "unix_socket_dir", "user", "so_reuseport"}
+_REGISTERED: Final = {"conninfo", "priority", "location", "node_name"}
+"""repmgrd reads these from the table repmgr.nodes, not from the nodes' files."""
+_SETTLE_S: Final = 5
+"""A program that rejects its file exits soon after systemctl has returned."""
+
+
+def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
+    """Return the steps that make some edits and put them into effect, one host after another."""
+    by_program: dict[str, dict[str, list[FileEdit]]] = {}
+    for edit in edits:
+        owner = owner_of(edit)
+        subject = (owner.program or owner.unit.name) if owner else edit.path
+        by_program.setdefault(subject, {}).setdefault(edit.host.name, []).append(edit)
+    steps = []
+    for subject, by_host in by_program.items():
+        verbs = {_verb(own) for own in by_host.values()}
+        text = f"Edit the files of {subject}" if not subject.startswith("/") else f"Edit {subject}"
+        if "restart" in verbs:
+            checks = {
+                one.host.name: [f"systemctl is-active {shlex.quote(one.unit.name)}"]
+                for one in running(stack, subject)
+            }
+            steps += host_steps(f"Check that {subject} runs everywhere, before one host restarts it.", checks)
+            text += ", and restart it. That closes its connections"
+        elif "reload" in verbs:
+            text += ", and reload it. Open sessions may keep the old settings"
+        text += "."
+        if any(
+            is_unit_file(one) and not one.path.startswith("/etc/") for own in by_host.values() for one in own
+        ):
+            text += " An upgrade of its package can undo the edit of its unit."
+        steps += host_steps(text, {host: _command(own) for host, own in by_host.items()})
+    return steps
+
+
+def _verb(edits: Sequence[FileEdit]) -> str:
+    """Return how systemctl puts a service's edits into effect, or "" if it need not or Patroni's steps do."""
+    owner, settings = owner_of(edits[0]), [edit for edit in edits if not is_unit_file(edit)]
+    if owner is None or owner.program in ("patroni", "postgres"):
+        return ""
+    if any(map(changes_process, edits)):
+        return "restart"
+    if owner.program == "pgbouncer" and any(edit.keys & _PGBOUNCER_READS_AT_START for edit in settings):
+        return "restart"
+    if not settings:
+        return ""
+    return "reload" if owner.program in _RELOADED and owner.unit.all("ExecReload") else "restart"
+
+
+def _command(edits: Sequence[FileEdit]) -> list[str]:
+    owner, lines = owner_of(edits[0]), []
+    for edit in edits:
+        lines += edit_command(edit, _check(owner) if owner and not is_unit_file(edit) else ())
+        if "/sysctl." in edit.path:
+            lines.append(shlex.join(["sysctl", "-p", edit.path]))
+    if any(map(is_unit_file, edits)):
+        lines.append("systemctl daemon-reload")
+    if owner is None:
+        return lines
+    unit, verb = shlex.quote(owner.unit.name), _verb(edits)
+    if owner.program == "repmgrd" and verb:
+        lines += _before_repmgrd_restarts(owner, edits)
+    if verb:
+        lines += [
+            f"timeout {WAIT_S} systemctl {verb} {unit}",
+            f"sleep {_SETTLE_S}",
+            f"systemctl is-active {unit}",
+        ]
+    else:
+        lines.append(f"systemctl show -p LoadState {unit} | grep -qx LoadState=loaded")
+    return lines
+
+
+def _check(service: HostService) -> list[str]:
+    """Return the program's own check of its files, if it has one."""
+    program = next(
+        (word for word in service.argv[:1] if word.endswith(f"/{service.program}")), service.program
+    )
+    if service.program == "haproxy":
+        files = [path for option, path in pairwise(service.argv) if option == "-f"] or [service.config]
+        return [program, "-c", *(word for path in files for word in ("-f", path))]
+    if service.program == "keepalived":
+        return [program, "--config-test", "-f", service.config]
+    return [*_repmgr(service), "node", "status"] if service.program == "repmgrd" else []
+
+
+def _repmgr(service: HostService) -> list[str]:
+    program = next(
+        (word.removesuffix("d") for word in service.argv[:1] if word.endswith("bin/repmgrd")), "repmgr"
+    )
+    return ["runuser", "-u", service.unit.get("User", "postgres"), "--", program, "-f", service.config]
+
+
+def _before_repmgrd_restarts(service: HostService, edits: Sequence[FileEdit]) -> list[str]:
+    data, repmgr = host_facts(service.host)["data"], shlex.join(_repmgr(service))
+    cgroup = f'"/proc/$(head -1 {shlex.quote(f"{data}/postmaster.pid")})/cgroup"'
+    lines = [
+        f"if grep -qF {shlex.quote(f'/{service.unit.name}.service')} {cgroup}; then",
+        "  echo 'PostgreSQL runs inside this service, and would stop with it.' >&2; exit 1",
+        "fi",
+    ]
+    if any(edit.keys & _REGISTERED for edit in edits):
+        lines += [
+            f"role=$({repmgr} node status | sed -n 's/^[[:space:]]*Role: //p')",
+            f'{repmgr} "$role" register --force',
+        ]
+    return lines

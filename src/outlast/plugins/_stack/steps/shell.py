@@ -1,0 +1,44 @@
+"""The form of a step that has a command: ``TEXT On HOST[, HOST...], run as root: COMMAND``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from outlast.plugins.postgres.editing._untested import untested
+
+WORK_DIRECTORY: Final = "/root/outlast-fix"
+"""On each host. It holds the steps' scripts, and the backups."""
+WAIT_S: Final = 180
+WAIT_FOR: Final = f"""\
+wait_for() {{
+  deadline=$(($(date +%s) + {WAIT_S}))
+  until "$@"; do
+    [ "$(date +%s)" -lt $deadline ] || {{ echo "Not true after {WAIT_S} s: $*" >&2; return 1; }}
+    sleep 1
+  done
+}}"""
+
+
+def host_steps(text: str, commands: Mapping[str, Iterable[str]], *, is_tested: bool = False) -> list[str]:
+    """Return one step for each group of hosts that have the same command.
+
+    A command runs in a subshell, so that a failure stops it without closing the shell that it was pasted into.
+
+    Args:
+        commands: The lines of each host's command. A host without lines is left out.
+        is_tested: Whether Outlast's tests run this step on a real cluster.
+    """
+    groups: dict[str, list[str]] = {}
+    for host, lines in commands.items():
+        if command := "\n".join(lines):
+            groups.setdefault(command, []).append(host)
+    return [
+        f"{text if is_tested else untested(text)} On {', '.join(hosts)}, run as root: ( set -e\n{command}\n)"
+        for command, hosts in groups.items()
+    ]
+
+
+def saved(name: str, script: str) -> list[str]:
+    """Return the lines that save a script in the work directory."""
+    return [f"install -d -m 700 {WORK_DIRECTORY}", f"cat > {WORK_DIRECTORY}/{name} <<'END'", script, "END"]
