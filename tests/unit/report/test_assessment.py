@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 from dataclasses import replace
+from html import unescape
 from xml.etree import ElementTree as xml
 
 import pytest
@@ -248,6 +249,14 @@ def test_a_step_is_split_into_prose_and_command() -> None:
         ("Then:", "tool -s 'a: b'"),
         ("", "tool -s a: b"),
     ]
+
+
+def test_a_command_for_hosts_is_printed_as_it_must_be_pasted() -> None:
+    command = "( set -e\ncat <<'END'\n\ta: <b>\nEND\n)"
+    change = ConfigChange("", "", (f"Edit Patroni's file: now. On db1, db-2, run as root: {command}",))
+    assessment = failing_assessment(recommendation=replace(SYNC, changes=(change,)))
+    assert f"run as root:\n{command}\n" in text(assessment)
+    assert f"<code>{command}</code>" in unescape(html(assessment))
 
 
 def test_a_removed_sql_comment_is_not_taken_for_a_file_header() -> None:

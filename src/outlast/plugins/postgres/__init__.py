@@ -93,5 +93,6 @@ PLUGIN = Plugin(
     editors={
         "postgresql": ".editing.postgresql_conf:PostgresqlEditor",
         "haproxy": ".editing.haproxy:HaproxyEditor",
+        "pgbouncer": ".editing._pgbouncer:PgbouncerEditor",
     },
 )

@@ -198,7 +198,7 @@ async def test_a_diff_changes_only_the_remedys_values(
 async def test_a_running_patroni_needs_more_than_the_diff() -> None:
     (change,) = await changes({"patroni.yml": PATRONI}, {"patroni.ttl": 40, "watchdog": True})
     assert [step for step in change.steps if "PATRONICTL_CONFIG_FILE" in step] == [change.steps[0]]
-    assert change.steps[1].endswith("patronictl edit-config -s ttl=40") and "/dev/watchdog" in change.steps[2]
+    assert change.steps[1].endswith("patronictl edit-config -s ttl=40") and "/dev/watchdog" in change.steps[3]
 
 
 async def test_the_file_that_decides_a_value_is_the_one_that_changes() -> None:
@@ -334,7 +334,11 @@ async def test_pgpool_is_restarted_only_if_a_reload_is_not_enough(name: str, res
 )
 async def test_a_watchdog_needs_a_device_and_a_restart_instead_of_a_reload(files: dict[str, str]) -> None:
     steps = "\n".join(step for one in await changes(files, {"watchdog": True}) for step in one.steps)
-    assert steps.index("(untested) On every node") < steps.index("systemctl restart patroni")
+    assert (
+        steps.index("(untested) On every node")
+        < steps.index("test -w /dev/watchdog")
+        < steps.index("systemctl restart UNIT")
+    )
     assert "systemctl reload" not in steps
 
 

@@ -47,7 +47,7 @@ awk 'function find(c, skip,  start, at, i, found, count) {{
     for (j = 2; j <= n; j++) printf "%s%s", added[j], (j == n || removed[j] ? "" : line[j] "\n")
   }}' - "$file" > $work/new || {{ echo "$file differs from the tested copy. Assess it again." >&2; exit 1; }}
 if cmp -s "$file" $work/new; then echo "$file already has the change."; exit 0; fi
-cp -p --parents --backup=numbered "$file" $work
+mkdir -p "$work$(dirname "$file")"; cp -p --backup=numbered "$file" "$work$file"
 cat $work/new > "$file"
 "$@" > $work/check.log 2>&1 || {{
   cat "$work$file" > "$file"; echo "The check failed, so $file was restored. See $work/check.log." >&2; exit 1

@@ -72,11 +72,9 @@ def _check(node: PatroniHost) -> list[str]:
 
 def armed_steps(nodes: Sequence[PatroniHost]) -> list[str]:
     """Return the step that checks the result."""
-    commands = {
-        node.name: [
-            LOAD_FUNCTIONS,
-            f'is_standby || find "/proc/$(property MainPID)/fd" -lname "$(realpath {shlex.quote(_device(node))})" | grep -q .',
-        ]
-        for node in nodes
-    }
+    commands = {}
+    for node in nodes:
+        device = f'"$(realpath {shlex.quote(_device(node))})"'
+        holds_device = f'find "/proc/$(property MainPID)/fd" -lname {device} | grep -q .'
+        commands[node.name] = [LOAD_FUNCTIONS, f"is_standby || {holds_device}"]
     return host_steps("Check that the primary has armed its watchdog.", commands, is_tested=True)
