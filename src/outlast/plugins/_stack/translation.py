@@ -23,7 +23,7 @@ from outlast.plugins._stack.subject import AssessedCluster, _imported
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.sdk import ClusterSpec, OutlastError, UnavailableError
+from outlast.sdk import ClusterSpec, ConfigError, OutlastError, UnavailableError
 from outlast.systems.assessment import _REVIEW_KEY
 
 _known: dict[tuple[str, ...], AssessedCluster | None] = {}
@@ -70,7 +70,12 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
     changes, files = _file_changes(spec, settings), facts_of(spec)["files"]
     if not (len(files) == 1 and has_hosts(files[0])) or not (diffs := _by_path(changes)):
         return changes
-    steps = steps_on_hosts(stack_of(spec), stack_of(_with_diffs(spec, changes)), diffs)
+    try:
+        steps = steps_on_hosts(stack_of(spec), stack_of(_with_diffs(spec, changes)), diffs)
+    except ConfigError as error:  # the assessment's results must still be reported
+        steps = [
+            f"There are no steps, because the changed files cannot be read ({error.message}). Assess them again."
+        ]
     first, *others = (replace(change, steps=()) if change.diff else change for change in changes)
     return (replace(first, steps=(*steps, *first.steps)), *others)
 

@@ -114,7 +114,8 @@ def _changes(edit: FileEdit) -> Iterator[str]:
     """Yield the script's input. Each change has enough context to fit one place, before and after the edit."""
     old, new = [_START, *edit.old, _END], [_START, *edit.new, _END]
     hidden = {index + 1 for index in _hidden(edit.old)}
-    hidden |= {index for index, line in enumerate(old) if line.startswith("\ufeff")}
+    # Copying from a terminal can lose a byte order mark and trailing spaces.
+    hidden |= {index for index, line in enumerate(old) if line != line.rstrip().removeprefix("\ufeff")}
     marked: list[str] = []
     for kind, old_start, old_end, start, end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
         if kind == "equal":

@@ -22,6 +22,7 @@ from outlast.plugins._stack.steps.patroni_node import (
     patroni_version,
 )
 from outlast.plugins._stack.steps.shell import host_steps, saved
+from outlast.plugins.postgres.editing.diff import _holds_secret
 from outlast.plugins.postgres.editing.editor import PARAMETERS
 from outlast.plugins.postgres.editing.postgresql_conf import _NEED_RESTART
 
@@ -54,6 +55,10 @@ def _leaves(settings: Mapping[str, object], *path: str) -> Iterator[tuple[KeyPat
             yield from _leaves(value, *path, str(key))
         else:
             yield (*path, str(key)), value
+
+
+def _lists_secret(value: object) -> bool:
+    return isinstance(value, list) and any(_holds_secret(str(entry)) for entry in value)
 
 
 def edit_config_options(settings: Mapping[KeyPath, object]) -> list[str]:
@@ -113,11 +118,12 @@ class PatroniRollout:
     def changes(self) -> list[str]:
         """Return the steps that make the change and check it."""
         return [
-            *self._dynamic_steps(),
+            *(self._dynamic_steps() if self._dynamic else ()),
             *self._edit_steps(),
             *self._restart_steps(),
             *watchdog.armed_steps(self._watched),
             *self._server_restart_steps(),
+            *self._manual_steps(),
         ]
 
     def parameters(self) -> dict[str, dict[str, object]]:
@@ -158,9 +164,10 @@ class PatroniRollout:
             )
 
     def _dynamic_steps(self) -> list[str]:
-        if not self._dynamic:
+        first = self._nodes[0]
+        settings = {path: value for path, value in self._dynamic.items() if not _lists_secret(value)}
+        if not settings:
             return []
-        first, settings = self._nodes[0], self._dynamic
         if any((0,) < patroni_version(self._before, node.name) < (3,) for node in self._nodes):
             settings = {
                 (_NAMES_BEFORE_3.get(path[0], path[0]), *path[1:]): value for path, value in settings.items()
@@ -184,6 +191,18 @@ class PatroniRollout:
                 f"ctl edit-config --force --quiet {shlex.join(edit_config_options(settings))} {first.cluster}",
                 *checks,
             ],
+        )
+
+    def _manual_steps(self) -> list[str]:
+        """patronictl replaces a whole list, which would print its password or overwrite it with the copy's."""
+        keys = ", ".join(".".join(path) for path, value in self._dynamic.items() if _lists_secret(value))
+        if not keys:
+            return []
+        message = f"Make the diff's change to {keys} with patronictl edit-config."
+        return self._step_on_one(
+            "One setting holds a password, so you must change it by hand. This step only reminds you, and fails.",
+            [f"echo {shlex.quote(message)} >&2", "exit 1"],
+            is_tested=False,
         )
 
     def _restart_files(self, node: PatroniHost) -> str:

@@ -110,10 +110,11 @@ def _repmgr(service: HostService) -> list[str]:
 
 
 def _before_repmgrd_restarts(service: HostService, edits: Sequence[FileEdit]) -> list[str]:
-    data, repmgr = host_facts(service.host)["data"], shlex.join(_repmgr(service))
-    cgroup = f'"/proc/$(head -1 {shlex.quote(f"{data}/postmaster.pid")})/cgroup"'
+    data = service.settings().get("data_directory") or host_facts(service.host)["data"]
+    repmgr = shlex.join(_repmgr(service))
     lines = [
-        f"if grep -qF {shlex.quote(f'/{service.unit.name}.service')} {cgroup}; then",
+        f"pid=$(head -1 {shlex.quote(f'{data}/postmaster.pid')})",
+        f"if grep -qF {shlex.quote(f'/{service.unit.name}.service')} /proc/$pid/cgroup; then",
         "  echo 'PostgreSQL runs inside this service, and would stop with it.' >&2; exit 1",
         "fi",
     ]

@@ -12,7 +12,7 @@ from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
 from outlast.plugins._stack.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
-from outlast.plugins.postgres.editing.postgresql_conf import _NEED_RESTART, STANDBY_NAMES
+from outlast.plugins.postgres.editing.postgresql_conf import _ANY_STANDBY, _NEED_RESTART, STANDBY_NAMES
 
 _FUNCTIONS_FILE: Final = "postgres.sh"
 _LOAD: Final = f". {WORK_DIRECTORY}/{_FUNCTIONS_FILE}"
@@ -82,6 +82,8 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
         commands[edit.host.name] += edit_command(edit, ["sh", "-c", f"{_LOAD}; files_are_valid"])
     steps = []
     if STANDBY_NAMES in keys:
+        lines = (line for edit in edits for line in edit.new if line.startswith(STANDBY_NAMES))
+        steps += [_ANY_STANDBY] if any("*" in line.partition("#")[0] for line in lines) else []
         text = "Check that replication works, because commits will wait for a standby."
         steps += host_steps(text, {host: [_LOAD, "wait_for replicates"] for host in hosts})
     steps += host_steps(
