@@ -295,7 +295,8 @@ class PatroniRollout:
         restart = "ctl restart --force --pending"
         cluster, loop_wait_s = self._nodes[0].cluster, dynamic_settings(self._before).get("loop_wait", 10)
         return self._step_on_one(
-            "Restart PostgreSQL where a setting waits for that, standbys first. Writes pause and sessions are closed.",
+            "Restart PostgreSQL where a setting waits for that, standbys first. Writes pause and sessions are closed. "
+            'patronictl prints "Failed" for a member that needs no restart.',
             [
                 f"sleep {shlex.quote(str(loop_wait_s))}  # loop_wait: every member notices the change",
                 "wait_for is_healthy",
