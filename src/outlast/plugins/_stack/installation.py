@@ -23,6 +23,7 @@ from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, unit_log
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.observed_roles import add_observed_roles
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
+from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
 from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
@@ -42,6 +43,12 @@ _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 _CLONE_ATTEMPTS: Final = 5
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
 """The first commits cannot wait for a synchronous standby."""
+_NEEDS_RESTART: Final = """
+SELECT FROM pg_file_settings JOIN pg_settings USING (name)
+WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
+"""
+_BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
+_ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
 _REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
@@ -58,7 +65,7 @@ class Installation:
         self._lab = cluster.lab
         self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
         self._services = {host.name: services_of(host) for host in stack.hosts}
-        self._ask_dcs_at_s = math.inf
+        self._ask_dcs_at_s = self._ask_leader_at_s = math.inf
 
     async def run(self) -> None:
         """Return once the cluster is healthy and takes writes at its entry point."""
@@ -91,7 +98,8 @@ class Installation:
         self._progress("waiting for the standbys to join")
         await _together(self._start(host, "pgpool") for host in everyone)
         await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
-        await _together(map(self._copy_data_files, self._nodes[1:]))
+        if any(await asyncio.gather(*map(self._configure_standby, self._nodes[1:]))):
+            await self._wait(self._unhealthy, "the standbys to restart with their own settings", self._nodes)
         await self._pause(first)
         await self._start_pgpool()
         self._progress(
@@ -159,7 +167,7 @@ class Installation:
         if live:
             edit = ("patronictl", "-c", facts["config"], "edit-config", "--force", "--replace", "-")
             await self._command(host, live.origin, *edit, "--set", "pause=null", stdin=live.content)
-        if await self._copy_data_files(host) or live:
+        if await self._restore_files(host) or live:
             await self._command(host, "the restart", "systemctl", "restart", facts["units"]["patroni"])
             await self._wait(self._no_primary, f"{host.name} to restart with its current settings", [host])
 
@@ -170,14 +178,29 @@ class Installation:
             config = self._cluster.facts["hosts"][host.name]["config"]
             await self._command(host, live.origin, "patronictl", "-c", config, "pause", "--wait")
 
-    async def _copy_data_files(self, host: StackHost) -> bool:
-        """Put a node's own files into its new data directory and reload. Return whether it has any."""
-        if not host.matching(f"{DATA_FILES}/*"):
-            return False
+    async def _restore_files(self, host: StackHost) -> bool:
+        """Put a node's own files into its new directories and reload. Return whether it has any."""
         data = self._cluster.facts["hosts"][host.name]["data"]
-        await self._command(
-            host, data, "sh", "-c", f'cp -R {DATA_FILES}/* "$0" && pg_ctl reload -D "$0"', data
-        )
+        places = {DATA_FILES: data} | {
+            CONFIG_FILES: config_directory(one)
+            for one in self._services[host.name]
+            if one.program == "patroni"
+        }
+        places = {held: place for held, place in places.items() if host.matching(f"{held}/*")}
+        for held, place in places.items():
+            script = 'cp -R "$0"/* "$1" && pg_ctl reload -D "$2"'
+            await self._command(host, place, "sh", "-c", script, held, place, data)
+        return bool(places)
+
+    async def _configure_standby(self, host: StackHost) -> bool:
+        """Give a new standby its own files, and restart it if they require that. Return whether it was restarted."""
+        if not await self._restore_files(host):
+            return False
+        async with await self._cluster.connect(host.name, timeout_s=STEP_S) as connection:
+            if not (await connection.execute(_NEEDS_RESTART)).rowcount:
+                return False
+        unit = self._cluster.facts["hosts"][host.name]["units"]["patroni"]
+        await self._command(host, "the restart", "systemctl", "restart", unit)
         return True
 
     async def _add_application(self, host: StackHost) -> None:
@@ -217,16 +240,25 @@ class Installation:
         seen = await cluster.sighting(cluster.spec.nodes[0])
         if seen.survey is None or seen.survey.view.in_recovery:
             return seen.error or "it is a standby"
-        return await self._unmanaged([first])
+        return (
+            ""
+            if await self._is_bootstrapped()
+            else f"Patroni on {first.name} has not initialised the cluster"
+        )
 
-    async def _unmanaged(self, nodes: Iterable[StackHost]) -> str:
-        """Patroni saves the dynamic settings beside the data once it has seen the cluster in the DCS."""
-        for host in nodes:
-            facts = self._cluster.facts["hosts"][host.name]
-            saved = hosts.root_of(self._lab, host.name) / facts["data"].lstrip("/") / "patroni.dynamic.json"
-            if "patroni" in facts["units"] and not saved.exists():
-                return f"Patroni on {host.name} has not initialised the cluster"
-        return ""
+    async def _is_bootstrapped(self) -> bool:
+        """Return whether Patroni has taken the leader key. That follows post_bootstrap and the key ``config``."""
+        first = self._nodes[0]
+        if "patroni" not in self._cluster.facts["hosts"][first.name]["units"]:
+            return True
+        if _BOOTSTRAPPED.search(self._log(first, "patroni")):
+            return True
+        # Its log level may hide those lines, but each call of patronictl takes a second of CPU time.
+        self._ask_leader_at_s = min(self._ask_leader_at_s, time.monotonic() + _ASK_DCS_EVERY_S)
+        if time.monotonic() < self._ask_leader_at_s:
+            return False
+        self._ask_leader_at_s = math.inf
+        return '"Leader"' in (await self._cluster.patronictl(first.name, "list", "--format", "json")).stdout
 
     async def _unhealthy(self) -> str:
         for host in self._nodes[1:]:

@@ -27,6 +27,7 @@ PACKAGES: Final = {
     "pgbackrest": ("pgbackrest",),
     "pgbouncer": ("pgbouncer",),
     "pgpool": ("pgpool2",),
+    "postgresql-common": ("postgresql-common", "postgresql-client-common"),
     "psmisc": ("psmisc",),
     "repmgr": ("repmgr",),
     "rsync": ("rsync",),

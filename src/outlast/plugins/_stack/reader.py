@@ -23,8 +23,9 @@ from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.known_stacks import KnownStack, recall, remember
 from outlast.plugins._stack.loose import place
 from outlast.plugins._stack.loose.saving import read_saved_differences
-from outlast.plugins._stack.model import COLLECTED_PRESET, DATA_FILES, Stack
+from outlast.plugins._stack.model import COLLECTED_PRESET, Stack
 from outlast.plugins._stack.patches import patched
+from outlast.plugins._stack.patroni_files import hold_back
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
 from outlast.plugins._stack.services import note_units, running, supply_units
@@ -73,7 +74,7 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
         supply_first_boots(stack)
     _refuse_tags(stack)
     note_units(stack)
-    _set_data_files_aside(stack)
+    hold_back(stack)
     _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)
     observed.note_errors(stack)
@@ -94,13 +95,6 @@ def _refuse_tags(stack: Stack) -> None:
                         line=event.start_mark.line + 1,
                         hint="put the value in quotes",
                     )
-
-
-def _set_data_files_aside(stack: Stack) -> None:
-    for host in (one.host for one in running(stack, "patroni")):
-        data = facts.host_facts(host)["data"].rstrip("/")
-        for path in host.matching(f"{data}/*") if data else ():
-            host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
 
 
 def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:

@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -123,6 +123,7 @@ def supply_system(host: StackHost, stack: Stack) -> None:
         directories.append(path if is_directory else str(PurePosixPath(path).parent))
         if "log" in key.lower() and not path.startswith("/dev/"):
             logs.append(f"{path}/*.log" if is_directory else path)
+    directories += included_directories(host)
     if is_supplied_etcd(host):
         logs = []
     wanted = [
@@ -132,6 +133,13 @@ def supply_system(host: StackHost, stack: Stack) -> None:
         SETTINGS,
         json.dumps(InitSettings(directories=wanted, logs=list(dict.fromkeys(logs)), port=facts["port"])),
     )
+
+
+def included_directories(host: StackHost) -> Iterator[str]:
+    """Yield the directories that PostgreSQL includes. Copies and Git lose them if they are empty."""
+    for path in host.matching("*.conf"):
+        for name in re.findall(r"(?m)^\s*include_dir[\s=]+'(.+?)'", host.text(path)):
+            yield os.path.normpath(PurePosixPath(path).parent / name)
 
 
 def is_supplied_etcd(host: StackHost) -> bool:

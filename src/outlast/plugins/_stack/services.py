@@ -19,7 +19,7 @@ from outlast.plugins._stack.guest.units import (
     load_unit,
     split,
 )
-from outlast.plugins._stack.model import FIRST_BOOT, HostFile, Stack, StackHost
+from outlast.plugins._stack.model import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
 from outlast.sdk import Source
 
 STORES: Final = ("etcd", "consul", "zookeeper")
@@ -122,29 +122,42 @@ def supply_units(host: StackHost) -> None:
         config = _usual_config(host, program) or _CONFIGS.get(program, ("",))[0]
         text = "\n".join(["[Service]", *lines.split("; "), ""]).replace("CONFIG", config)
         host.supply(f"/usr/lib/systemd/system/{name}.service", text)
-    clusters = [
-        "-".join(path.split("/")[3:5]) for path in host.matching("/etc/postgresql/*/*/postgresql.conf")
-    ]
-    wanted = " ".join(f"postgresql@{name}.service" for name in clusters)
+    modes = _start_modes(host)
+    wanted = " ".join(f"{name}.service" for name, mode in modes.items() if mode == "auto")
     host.supply(
         "/usr/lib/systemd/system/postgresql.service",
         f"[Unit]\nWants={wanted}\nAfter={wanted}\n[Service]\nType=oneshot\nRemainAfterExit=on\n",
     )
     started = re.findall(r"(?m)^[^#\n]*\bsystemctl +(?:re)?start +([\w@-]+)", host.text(FIRST_BOOT))
-    at_boot = {service.unit.name for service in services_of(host)} if started else set()
+    manual = [name for name, mode in modes.items() if mode == "manual"]
+    services = services_of(host) if started or manual else []
+    # Of a collected host, it is known which clusters run.
+    if COLLECTED_PRESET not in host.files and all(one.program != "patroni" for one in services):
+        started += manual
+    at_boot = {service.unit.name for service in services}
     start_by_hand(host, *(name for name in started if name not in at_boot))
-    for name in clusters:
-        mode = host.text(f"/etc/postgresql/{name.replace('-', '/', 1)}/start.conf")
-        if re.search(r"(?m)^\s*manual", mode) and all(one.program != "patroni" for one in services_of(host)):
-            start_by_hand(host, f"postgresql@{name}")
+
+
+def _start_modes(host: StackHost) -> dict[str, str]:
+    """Return the unit of each of Debian's clusters, with the word in its start.conf."""
+    modes = {}
+    for path in map(PurePosixPath, host.matching("/etc/postgresql/*/*/postgresql.conf")):
+        words = re.sub("#.*", "", host.text(str(path.with_name("start.conf")))).split()
+        modes[f"postgresql@{path.parts[3]}-{path.parts[4]}"] = "".join(words) or "auto"
+    return modes
 
 
 def start_by_hand(host: StackHost, *units: str) -> None:
     """Have some services run in a new lab, but not after a reboot."""
-    if names := dict.fromkeys(
-        name.removesuffix(".service") for name in (*host.text(BY_HAND).split(), *units)
-    ):
-        host.files[BY_HAND] = HostFile("".join(f"{name}\n" for name in names).encode())
+    list_units(host, BY_HAND, *units)
+
+
+def list_units(host: StackHost, path: str, *units: str) -> None:
+    """Add some services to the list in a file."""
+    listed = host.text(path).split()
+    if added := [name for name in (one.removesuffix(".service") for one in units) if name not in listed]:
+        lines = "".join(f"{name}\n" for name in dict.fromkeys((*listed, *added)))
+        host.files[path] = HostFile(lines.encode())
 
 
 def services_of(host: StackHost) -> list[HostService]:

@@ -25,6 +25,7 @@ from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.known_stacks import packed
 from outlast.plugins._stack.model import HostFile, Stack
 from outlast.plugins._stack.passwords import fill_passwords
+from outlast.plugins._stack.patroni_files import require_debian_tools
 from outlast.plugins._stack.reader import known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
@@ -107,6 +108,7 @@ class AsWrittenSystem(System[StackCluster]):
         stack = stack_of(spec)
         try:
             programs.require_programs(stack)
+            require_debian_tools(stack)
             programs.postgres_for(stack, spec.version)
         except UnavailableError as error:
             return error.message

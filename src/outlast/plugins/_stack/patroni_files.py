@@ -1,0 +1,70 @@
+"""Holds back what would keep Patroni from building a node: files in directories that must be new, and other units."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.plugins._deployment.settings import dig
+from outlast.plugins._stack.facts import host_facts, patroni_settings, statements
+from outlast.plugins._stack.guest.units import STOPPED
+from outlast.plugins._stack.model import DATA_FILES, Stack, StackHost
+from outlast.plugins._stack.programs import locate
+from outlast.plugins._stack.roots import included_directories
+from outlast.plugins._stack.services import HostService, list_units, running, services_of
+from outlast.sdk import UnavailableError
+
+CONFIG_FILES: Final = "/etc/outlast/config-files"
+"""Holds the user's files of ``config_dir`` until pg_createcluster has created it."""
+_CREATED: Final = (
+    "postgresql.base.conf",
+    "pg_hba.conf",
+    "pg_ident.conf",
+    "pg_ctl.conf",
+    "start.conf",
+    "environment",
+)
+_DEBIAN_TOOLS: Final = re.compile(r"\bpg_(?:create|drop|ctl)cluster\b")
+
+
+def hold_back(stack: Stack) -> None:
+    """Set Patroni's files aside. A unit that starts PostgreSQL beside Patroni waits for a reboot."""
+    for patroni in running(stack, "patroni"):
+        host = patroni.host
+        list_units(host, STOPPED, *(one.unit.name for one in services_of(host) if one.program == "postgres"))
+        data = host_facts(host)["data"].rstrip("/")
+        for path in host.matching(f"{data}/*") if data else ():
+            host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
+        for directory in [one for one in included_directories(host) if one.startswith(DATA_FILES)]:
+            host.supply(f"{directory}/.keep", "")
+        if "pg_createcluster" in statements(host):
+            _set_configuration_aside(host, config_directory(patroni))
+
+
+def config_directory(patroni: HostService) -> str:
+    """Return Patroni's ``config_dir``, or ""."""
+    return str(dig(patroni_settings(patroni), "postgresql", "config_dir") or "").rstrip("/")
+
+
+def _set_configuration_aside(host: StackHost, directory: str) -> None:
+    """Remove the files that pg_createcluster writes. It refuses to replace them."""
+    host.supply("/etc/postgresql-common/createcluster.conf", "add_include_dir = 'conf.d'\n")
+    # Patroni renames the postgresql.conf that it finds, and writes its own.
+    main = host.files.pop(f"{directory}/postgresql.conf", None)
+    if main and "postgresql.base.conf" not in main.text:
+        host.files.setdefault(f"{directory}/postgresql.base.conf", main)
+    for name in _CREATED:
+        if file := host.files.pop(f"{directory}/{name}", None):
+            host.files[f"{CONFIG_FILES}/{name}"] = file
+
+
+def require_debian_tools(stack: Stack) -> None:
+    """Raise UnavailableError if the services need Debian's cluster commands, and this machine lacks them."""
+    for host in stack.hosts:
+        scripts = [file.text for file in host.files.values() if file.origin and file.is_executable]
+        commands = [" ".join(one.argv) for one in services_of(host)]
+        for name in _DEBIAN_TOOLS.findall("\n".join([*scripts, *commands])):
+            if locate(name) is None and not host.matching(f"*bin/{name}"):
+                raise UnavailableError(
+                    f"this machine lacks {name}, which {host.name} runs; run: outlast install postgresql-common"
+                )
