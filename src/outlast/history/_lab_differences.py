@@ -14,6 +14,8 @@ ENTIRE_FILE: Final = "this configuration"
 """The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"
 """The key of the run note that names something that the user's files need and the lab lacked, such as a script."""
+FAILING_ARCHIVER: Final = "archive_command keeps failing in the lab"
+"""The value of ``LabDifference.yours`` for a difference that is not decisive, but that every report shows."""
 _PLACES_MAX: Final = 3
 
 

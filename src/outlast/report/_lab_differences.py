@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from outlast.history._lab_differences import LabDifference, described
+from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference, described
 from outlast.report.lines import Lines
 
 if TYPE_CHECKING:
@@ -28,7 +28,8 @@ def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: 
         out.heading("Differences from your files that can change the result")
     for line in lines:
         out.prose(line, lead=("   - ", "yellow"))
-    if not brief and (others := described(differences, decisive=False)):
+    shown = [one for one in differences if not brief or one.yours == FAILING_ARCHIVER]
+    if others := described(shown, decisive=False):
         out.heading("What else the lab supplied or changed")
         for line in others:
             out.prose(line, lead=("   - ", "dim"))

@@ -97,8 +97,10 @@ def test_a_partition_of_one_program_blocks_its_own_port(prod, kind, usual, own):
 
 def test_a_unit_is_read_with_its_template_drop_ins_and_variables():
     files = {
-        "/usr/lib/systemd/system/a@.service": "ExecStart=/old\nEnvironmentFile=-/etc/%p\nRestartSec=1min 5s\n",
-        "/etc/systemd/system/a@b.service.d/own.conf": "ExecStart=\nExecStart=-/new %i \\\n# note\n $MORE ${MORE} $$x\n",
+        "/usr/lib/systemd/system/a@.service": "[Service]\nExecStart=/old\n"
+        "EnvironmentFile=-/etc/%p\nRestartSec=1min 5s\n",
+        "/etc/systemd/system/a@b.service.d/own.conf": "[Service]\nExecStart=\n"
+        "ExecStart=-/new %i \\\n# note\n $MORE ${MORE} $$x\n",
         "/etc/a": 'MORE="-c d"\n',
     }
     unit = load_unit("a@b", files, files.get, "db1")
@@ -120,7 +122,10 @@ def test_a_unit_is_read_with_its_template_drop_ins_and_variables():
     ],
 )
 def test_an_environment_file_is_quoted_as_systemd_reads_it(written, value):
-    files = {"/etc/systemd/system/a.service": "EnvironmentFile=/a\n", "/a": f"# X=1\nA={written}\nZ=z"}
+    files = {
+        "/etc/systemd/system/a.service": "[Service]\nEnvironmentFile=/a\n",
+        "/a": f"# X=1\nA={written}\nZ=z",
+    }
     assert load_unit("a", files, files.get, "db1").environment(files.get) == {"A": value, "Z": "z"}
 
 

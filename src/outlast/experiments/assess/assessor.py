@@ -345,6 +345,8 @@ class Assessor:
         if outcome.found:
             summaries = "; ".join(sighting.summary for sighting in outcome.found.values())
             self._report(f"found: {label}: {summaries}")
+        elif outcome.is_cluster_error:
+            self._report(f"no verdict: {label}: {outcome.error}")
         else:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
 

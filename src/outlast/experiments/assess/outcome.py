@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
@@ -13,6 +14,7 @@ from outlast.checkers.durability.split_brain import _split_brain_clause
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.timeline import Document, timeline_of
 from outlast.experiments.campaigns.outcome import REFUSED, RunEnd
+from outlast.history._lab_differences import FAILING_ARCHIVER
 from outlast.history.assessment import FindingKind, TimelineEvent
 from outlast.report._connections import downtime_s, is_about_connections
 
@@ -57,7 +59,8 @@ class RunOutcome:
         by_design: Whether the configuration allows that loss.
         failed_over: Whether another node became the primary.
         recovered_unaided: Whether the longest outage ended before any fault was healed.
-        error: The whole message of a run that ended without a report, which quotes the programs' logs.
+        error: The whole message and hint of a run that ended without a report. It quotes the programs' logs.
+        archiver_error: Why archive_command kept failing in the lab, or "".
     """
 
     seed: int
@@ -79,6 +82,7 @@ class RunOutcome:
     store: str = ""
     outage_ended: bool = True
     error: str = ""
+    archiver_error: str = ""
 
     @property
     def is_evidence(self) -> bool:
@@ -90,11 +94,11 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     """Return what a run shows. suspected: what the simulation saw in this drill."""
     report = end.document
     if "error" in report:
-        reason = report["error"]["message"].partition("\n")[0].removesuffix(":")
+        message, hint = report["error"]["message"], report["error"].get("hint")
         return RunOutcome(
             seed=seed,
-            gap=reason,
-            error=report["error"]["message"],
+            gap=_in_one_line(message),
+            error=f"{message}\n{hint}" if hint else message,
             is_refused=end.code == REFUSED,
             is_cluster_error=report["error"].get("kind") == "cluster",
         )
@@ -144,8 +148,19 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         failed_over=_failed_over(report),
         recovered_unaided=_recovered_unaided(report),
         store=report["store"] or "",
+        archiver_error=next(
+            (one["lab"] for one in report.get("differences") or () if one.get("yours") == FAILING_ARCHIVER),
+            "",
+        ),
         outage_ended=all(gap.get("ended", True) for gap in _outages(report)),
     )
+
+
+def _in_one_line(message: str) -> str:
+    """Return an error's first line, with the last error that it quotes from a program."""
+    first, *quoted = message.splitlines() or [""]
+    errors = [line for line in quoted if re.search(r"(?i)error|fatal|alert|panic", line)] or quoted
+    return ": ".join([first.removesuffix(":"), *(line.strip() for line in errors[-1:])])
 
 
 def _kind(

@@ -19,6 +19,7 @@ from outlast.experiments.assess.cases import (
     settings_text,
 )
 from outlast.experiments.assess.outcome import RunOutcome
+from outlast.history._lab_differences import FAILING_ARCHIVER
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
 from outlast.systems.assessment import _REVIEW_KEY
 from outlast.systems.registry import system
@@ -231,9 +232,12 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 
 def _caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield the warnings that follow from the runs."""
-    if cannot_start(listed(cases)):
-        error = next(run.error for case in cases for run in case.first.outcomes)
-        yield f"The cluster does not start. {' '.join(error.split())}"
+    runs = [run for case in cases for run in case.first.outcomes]
+    for run in [one for one in runs if one.is_cluster_error][:1]:
+        what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
+        yield f"{what}. {' '.join(run.error.split())}"
+    for run in [one for one in runs if one.archiver_error][:1]:
+        yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
     yield from _side_effects(cases)
     yield from rpo_caveat(cases)
 

@@ -44,3 +44,9 @@ def with_variables(document: Mapping[str, Any], variables: Mapping[str, str]) ->
             written = settings.get(section)
             settings[section] = {**(written if isinstance(written, Mapping) else {}), key: value}
     return settings
+
+
+def auth_function_name(auth_query: str) -> tuple[str, str] | None:
+    """Return the schema, or "", and the name of the function that PgBouncer's ``auth_query`` selects from."""
+    found = re.search(r'(?i)\bfrom\s+(?!pg_catalog\.)(?:"?(\w+)"?\.)?"?(\w+)"?\s*\(', auth_query)
+    return ((found[1] or "").lower(), found[2].lower()) if found else None

@@ -19,7 +19,7 @@ from outlast.history._lab_differences import LAB_GAP, LabDifference
 from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import _RULE_SETTINGS, LOG_RULES
 from outlast.hosts.base import Completed
-from outlast.plugins._stack import faults, hosts, rejoin
+from outlast.plugins._stack import archiver, faults, hosts, rejoin
 from outlast.plugins._stack.control import HostControl
 from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
 from outlast.plugins._stack.section import ROUTE
@@ -270,6 +270,24 @@ class StackCluster(HostControl, ProbedServers):
         finally:
             self._recordings = None
         self._note_unsupported()
+        await self.note_failing_archivers()
+
+    async def note_failing_archivers(self) -> list[LabDifference]:
+        """Add a difference for each node whose archive_command keeps failing, and return those."""
+
+        async def is_failing(node: str) -> bool:
+            with contextlib.suppress(psycopg.Error, OSError):
+                return bool((await self._query(node, archiver.IS_FAILING))[0][0])
+            return False
+
+        names, secrets = [node.name for node in self.spec.nodes], self.credentials.passwords.values()
+        failures = [
+            archiver.failure_of(name, self.log_files(name), secrets)
+            for name, fails in zip(names, await asyncio.gather(*map(is_failing, names)), strict=True)
+            if fails
+        ]
+        self._add_differences(failures)
+        return failures
 
     def _note_unsupported(self) -> None:
         """Add a difference for each host on which a script used something that the lab's stand-ins lack."""
@@ -282,6 +300,9 @@ class StackCluster(HostControl, ProbedServers):
             for name in self.facts["hosts"]
             if (log := self.log_files(name).get(UNSUPPORTED))
         ]
+        self._add_differences(added)
+
+    def _add_differences(self, added: list[LabDifference]) -> None:
         if added:
             self.spec = replace(self.spec, differences=tuple(dict.fromkeys((*added, *self.spec.differences))))
             write_spec(self.lab.folder, self.spec)

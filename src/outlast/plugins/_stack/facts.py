@@ -30,9 +30,10 @@ def number(value: object, default: float) -> float:
     return float(found[0]) if found else default
 
 
-def statements(host: StackHost) -> str:
-    """Return the text of a host's files, without comment lines and binary files."""
-    text = "\n".join(file.text for file in host.files.values() if b"\0" not in file.content[:100])
+def statements(host: StackHost, *, unread_too: bool = False) -> str:
+    """Return the text of the files that a host's services read, without comment lines and binary files."""
+    files = (file for file in host.files.values() if file.is_read or unread_too)
+    text = "\n".join(file.text for file in files if b"\0" not in file.content[:100])
     return re.sub(r"(?m)^[ \t]*[#;].*", "", text)
 
 

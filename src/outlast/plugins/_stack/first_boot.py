@@ -12,8 +12,8 @@ from typing import Final
 from outlast.plugins._stack.facts import host_facts, statements
 from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.passwords import password_of, pgpool_logins
-from outlast.plugins._stack.roots import postgres_home
-from outlast.plugins._stack.services import running, services_of, supply_units
+from outlast.plugins._stack.roots import included_directories, postgres_home
+from outlast.plugins._stack.services import configured_services, running, services_of, with_units
 from outlast.plugins.postgres.importers.conf_file import connection_options
 from outlast.plugins.postgres.servers.bootstrap import identifier, literal
 from outlast.sdk import ConfigError
@@ -42,14 +42,6 @@ def repmgr_login(settings: Mapping[str, str]) -> dict[str, str]:
         settings.get("conninfo", "")
     )
     return {"dbname": login["user"]} | login
-
-
-def with_units(stack: Stack) -> Stack:
-    """Return a copy whose hosts have the default units, so that its services can be read."""
-    hosts = [replace(host, files=dict(host.files)) for host in stack.hosts]
-    for host in hosts:
-        supply_units(host)
-    return replace(stack, hosts=hosts)
 
 
 def supply_first_boots(stack: Stack) -> None:
@@ -105,7 +97,11 @@ class _NewServer:
     def __init__(self, host: StackHost) -> None:
         services, facts = {one.program: one for one in services_of(host)}, host_facts(host)
         self.host, self.data, self.port = host, facts["data"].rstrip("/"), facts["port"]
-        self.postgres, self.repmgrd = services["postgres"], services.get("repmgrd")
+        self.postgres = services["postgres"]
+        # A node is registered even if its repmgrd does not run.
+        self.repmgrd = next(
+            (one for one in configured_services(host) if one.program == "repmgrd" and one.config), None
+        )
         altered = replace(self.postgres, config=f"{self.data}/postgresql.auto.conf")
         self.settings = self.postgres.settings() | altered.settings()
         self.upstream = connection_options(self.settings.get("primary_conninfo", "").replace("''", "'"))
@@ -189,8 +185,8 @@ class _NewServer:
         if config.parent != PurePosixPath(self.data):  # as Debian's pg_createcluster does
             yield 'rm -f "$data/postgresql.conf" "$data/pg_hba.conf"'
         yield _RESTORE
-        for directory in re.findall(r"(?m)^\s*include_dir[\s=]+'(.+?)'", self.host.text(str(config))):
-            yield join(["mkdir", "-p", str(config.parent / directory)])
+        for directory in included_directories(self.host):
+            yield join(["mkdir", "-p", directory])
 
 
 def _backend_name(stack: Stack, host: StackHost) -> str:

@@ -20,7 +20,7 @@ from outlast.plugins._stack.programs import is_fetched, layers, locate
 _OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
 _SUPPLIED: Final = re.compile(
-    r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?"
+    r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"
     r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
 )
 """Programs that the lab puts wherever the files expect them."""
@@ -57,7 +57,7 @@ def note_gaps(stack: Stack) -> None:
     moving = r"virtual_ipaddress\s*\{[^}]*|^\s*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
     known = {str(address.ip) for host in stack.hosts for address in host.addresses}
     known |= {str(stack.client.ip)} if stack.client else set()
-    for file in (file for host in stack.hosts for file in host.files.values()):
+    for file in (file for host in stack.hosts for file in host.files.values() if file.is_read):
         known.update(
             ADDRESS.findall(" ".join(re.findall(moving, code_of(file.text), re.MULTILINE | re.IGNORECASE)))
         )
@@ -66,6 +66,7 @@ def note_gaps(stack: Stack) -> None:
         for path, file in sorted(host.files.items()):
             if (
                 file.origin
+                and file.is_read
                 and b"\0" not in file.content
                 and not re.search(r"(pass(wd)?|userlist.txt|/hosts|known_hosts)$", path)
             ):

@@ -15,6 +15,7 @@ from outlast.hosts.certificates import Authority
 from outlast.hosts.netns.lab_files import init_pid
 from outlast.hosts.netns.network_manager import BRIDGE
 from outlast.plugins._stack import programs, roots
+from outlast.plugins._stack.archive import shared_directories
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.facts import host_facts, statements
 from outlast.plugins._stack.guest import client as guest_client
@@ -95,10 +96,11 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
     routes = [*map(str, networks), *virtual]
     await _ip(lab, [f"address add {free(network)} dev {BRIDGE}" for network in networks])
     authority = Authority(virtual) if any(map(roots.tls_paths, stack.hosts)) else None
+    shared = await _make_shared(lab, stack)
     for host in stack.hosts:
         if authority:
             roots.supply_certificates(host, stack, authority)
-        await _make_host(lab, host, stack, postgres, routes)
+        await _make_host(lab, host, stack, postgres, routes, shared)
         if authority:
             await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
@@ -108,15 +110,32 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
     await lab.preload([firmware.__name__, guest_client.__name__])
 
 
+async def _make_shared(lab: Lab, stack: Stack) -> dict[str, str]:
+    """Return the source of each directory that the hosts share."""
+    sources = {path: lab.folder / f"shared-{number}" for number, path in enumerate(shared_directories(stack))}
+    for source in sources.values():
+        await _make_disk(lab, source)
+    return {path: str(source) for path, source in sources.items()}
+
+
+async def _make_disk(lab: Lab, place: Path) -> None:
+    place.mkdir()
+    await _run(
+        lab, ["mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755,nosuid,nodev", "tmpfs", str(place)]
+    )
+
+
 async def _make_host(
-    lab: Lab, host: StackHost, stack: Stack, postgres: PostgresInstall, routes: list[str]
+    lab: Lab,
+    host: StackHost,
+    stack: Stack,
+    postgres: PostgresInstall,
+    routes: list[str],
+    shared: dict[str, str],
 ) -> None:
     made = await lab.add_host(host.name, host.address, power=False)
     root, data = made.folder / firmware.ROOT, host_facts(host)["data"]
-    root.mkdir()
-    await _run(
-        lab, ["mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755,nosuid,nodev", "tmpfs", str(root)]
-    )
+    await _make_disk(lab, root)
     root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
     own = StackHost(host.name, host.addresses, host.device, dict(host.files))
     roots.supply_system(own, stack)
@@ -134,6 +153,7 @@ async def _make_host(
         layers=list(map(str, programs.layers())),
         visible=visible,
         own=["/usr/lib/systemd/system", *([data] if data.startswith("/usr/") else [])],
+        shared=shared,
         device=host.device,
         network=_network(host.device, host.addresses, routes),
         outside=str(Path("/proc/self/ns/net").readlink()),

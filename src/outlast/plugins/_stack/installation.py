@@ -12,22 +12,21 @@ from typing import Any, Final
 import psycopg
 from psycopg import sql
 
-from outlast._secrets import redacted_log
-from outlast.clusters.early_exit import excerpt
 from outlast.history._lab_differences import described
 from outlast.plugins._stack import hosts
+from outlast.plugins._stack.archive import stanza_command
 from outlast.plugins._stack.cluster import StackCluster
 from outlast.plugins._stack.facts import dynamic_settings, is_on, number
 from outlast.plugins._stack.guest.init import INSTALLED
-from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S, unit_log
+from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._stack.observed_roles import add_observed_roles
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
 from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
+from outlast.plugins._stack.start_logs import StartLogs
 from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.run.node_logs import end_of
 from outlast.sdk import ClusterError, Program, Progress, StalledError, scaled, wait_for
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.credentials import PASSFILE
@@ -47,6 +46,10 @@ _NEEDS_RESTART: Final = """
 SELECT FROM pg_file_settings JOIN pg_settings USING (name)
 WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
 """
+_CANNOT_START: Final = re.compile(
+    r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|pg_hba|library))'
+)
+"""Patroni would try again for ever."""
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
@@ -62,7 +65,7 @@ class Installation:
         self, cluster: StackCluster, stack: Stack, postgres: PostgresInstall, progress: Progress
     ) -> None:
         self._cluster, self._stack, self._postgres, self._progress = cluster, stack, postgres, progress
-        self._lab = cluster.lab
+        self._lab, self._logs = cluster.lab, StartLogs(cluster)
         self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
         self._services = {host.name: services_of(host) for host in stack.hosts}
         self._ask_dcs_at_s = self._ask_leader_at_s = math.inf
@@ -74,25 +77,41 @@ class Installation:
             done, _ = await asyncio.wait((steps, failure), return_when=asyncio.FIRST_COMPLETED)
             (failure if failure in done else steps).result()
         except (TimeoutError, psycopg.Error) as error:
-            raise ClusterError(f"{error}{self._errors(self._stack.hosts)}") from error
+            raise self._explained(ClusterError(f"{error}{self._logs.errors(self._stack.hosts)}")) from error
         except ClusterError as error:
-            if gaps := described(self._stack.differences):
-                error.hint = "\n  - ".join(["the cause may be a difference from your files:", *gaps])
+            self._explained(error)
             raise
         finally:
             await stop_polling(steps, failure)
 
+    def _explained(self, error: ClusterError) -> ClusterError:
+        """Keep the logs, and add their place and the lab's differences to an error's hint."""
+        hints = [error.hint] if error.hint else []
+        if gaps := described(self._stack.differences):
+            hints.append("\n  - ".join(["the cause may be a difference from your files:", *gaps]))
+        try:
+            hints.append(f"the hosts' logs are in {self._logs.keep(self._stack.hosts)}")
+        except OSError as problem:
+            hints.append(f"cannot keep the hosts' logs: {problem}")
+        error.hint = "\n".join(hints)
+        return error
+
     @keeping_probes()
     async def _steps(self) -> None:
         cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
+        is_patronis = cluster.facts["manager"] == "patroni"
         await _together(map(self._boot, everyone))
         self._progress("the hosts are sealed; starting their services")
         await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
         for host in everyone:
             if FIRST_BOOT in host.files:
                 await self._command(host, host.source(FIRST_BOOT).file, "env", _NO_WAIT, "bash", FIRST_BOOT)
+            if host is first and not is_patronis:
+                await self._create_stanza(first)
         await self._start(first, *_PROXIES)
         await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
+        if is_patronis:
+            await self._create_stanza(first)
         await self._add_application(first)
         await self._reconfigure(first)
         self._progress("waiting for the standbys to join")
@@ -108,6 +127,8 @@ class Installation:
         await self._wait(self._no_entry, f"a write through {cluster.facts['entry']}", everyone)
         for host in everyone:
             (hosts.root_of(self._lab, host.name) / INSTALLING.lstrip("/")).unlink(missing_ok=True)
+        for failure in await cluster.note_failing_archivers():
+            self._progress(f"{failure.file}: {failure.yours}: {failure.lab}")
 
     async def _boot(self, host: StackHost) -> None:
         await self._lab.hosts[host.name].power_on()
@@ -139,7 +160,7 @@ class Installation:
                 return ", ".join(
                     one.host.name
                     for one in watchdogs
-                    if "lifecheck started" not in self._log(one.host, "pgpool")
+                    if "lifecheck started" not in self._logs.text(one.host, "pgpool")
                 )
 
             self._progress("waiting for Pgpool-II's life check, which starts after ten times wd_interval")
@@ -156,8 +177,17 @@ class Installation:
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
             raise ClusterError(
-                f"{file} failed on {host.name}:{self._quoted(done.stdout + done.stderr)}{self._errors([host])}"
+                f"{file} failed on {host.name}:{self._logs.quoted(done.stdout + done.stderr)}{self._logs.errors([host])}"
             )
+
+    async def _create_stanza(self, host: StackHost) -> None:
+        """A cluster runs without its archive, so a failure is only reported."""
+        if argv := stanza_command(self._stack, host):
+            done = await hosts.run_on(self._lab.hosts[host.name], *argv, user="postgres", timeout_s=STEP_S)
+            if done.code:
+                self._progress(
+                    f"cannot create pgBackRest's stanza:{self._logs.quoted(done.stdout + done.stderr)}"
+                )
 
     async def _reconfigure(self, host: StackHost) -> None:
         """Give a new Patroni primary what production has changed since its bootstrap. Some of it needs a restart."""
@@ -181,11 +211,8 @@ class Installation:
     async def _restore_files(self, host: StackHost) -> bool:
         """Put a node's own files into its new directories and reload. Return whether it has any."""
         data = self._cluster.facts["hosts"][host.name]["data"]
-        places = {DATA_FILES: data} | {
-            CONFIG_FILES: config_directory(one)
-            for one in self._services[host.name]
-            if one.program == "patroni"
-        }
+        patroni = next((one for one in self._services[host.name] if one.program == "patroni"), None)
+        places = {DATA_FILES: data, CONFIG_FILES: config_directory(patroni) if patroni else ""}
         places = {held: place for held, place in places.items() if host.matching(f"{held}/*")}
         for held, place in places.items():
             script = 'cp -R "$0"/* "$1" && pg_ctl reload -D "$2"'
@@ -251,7 +278,7 @@ class Installation:
         first = self._nodes[0]
         if "patroni" not in self._cluster.facts["hosts"][first.name]["units"]:
             return True
-        if _BOOTSTRAPPED.search(self._log(first, "patroni")):
+        if _BOOTSTRAPPED.search(self._logs.text(first, "patroni")):
             return True
         # Its log level may hide those lines, but each call of patronictl takes a second of CPU time.
         self._ask_leader_at_s = min(self._ask_leader_at_s, time.monotonic() + _ASK_DCS_EVERY_S)
@@ -263,12 +290,12 @@ class Installation:
     async def _unhealthy(self) -> str:
         for host in self._nodes[1:]:
             if sum(
-                len(_REFUSED.findall(self._log(host, name))) for name in ("patroni", "postgresql")
+                len(_REFUSED.findall(self._logs.text(host, name))) for name in ("patroni", "postgresql")
             ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
-                raise ClusterError(f"{host.name} cannot log in to the primary:{self._errors([host])}")
+                raise ClusterError(f"{host.name} cannot log in to the primary:{self._logs.errors([host])}")
             if not await self._cluster.process_ids(host.name, "postgres"):
-                if self._log(host, "patroni").count("ERROR: failed to bootstrap") > _CLONE_ATTEMPTS:
-                    raise ClusterError(f"Patroni cannot clone {host.name}:{self._errors([host])}")
+                if self._logs.text(host, "patroni").count("ERROR: failed to bootstrap") > _CLONE_ATTEMPTS:
+                    raise ClusterError(f"Patroni cannot clone {host.name}:{self._logs.errors([host])}")
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
@@ -286,7 +313,7 @@ class Installation:
         mode = dynamic_settings(self._stack).get("synchronous_mode")
         if len(self._nodes) == 1 or not (is_on(mode) or mode == "quorum"):
             return ""
-        log = self._log(self._nodes[0], "patroni")
+        log = self._logs.text(self._nodes[0], "patroni")
         if re.search(r"Synchronous standby status assigned to \[?'?\w", log):
             return ""
         # Each call of patronictl takes a second of CPU time, so the log gets two loops to show the assignment.
@@ -330,55 +357,21 @@ class Installation:
                 what,
             )
         except StalledError as error:
-            raise ClusterError(error.message + self._errors(suspects)) from error
+            raise ClusterError(error.message + self._logs.errors(suspects)) from error
 
     async def _first_failure(self) -> None:
         while True:
             await asyncio.sleep(POLL_S)
             for host in self._stack.hosts:
-                failed = self._log(host, FAILED).split()
+                failed = self._logs.text(host, FAILED).split()
                 for service in (one for one in self._services[host.name] if one.unit.name in failed):
                     await asyncio.sleep(2 * FOLLOW_S)  # its log file is read with a delay
-                    file = f" with {host.source(service.config).file}" if service.config else ""
-                    names = dict.fromkeys(
-                        [unit_log(service.unit), *["postgresql"] * (service.program == "patroni")]
-                    )
-                    raise ClusterError(
-                        f"{service.unit.name} failed on {host.name}{file}:"
-                        + "".join(self._quoted(self._log(host, name)) for name in names)
-                    )
+                    raise ClusterError(self._logs.failure_of(service))
+                if _CANNOT_START.search(self._logs.text(host, "postgresql")):
+                    raise ClusterError(f"PostgreSQL cannot start on {host.name}:{self._postgres_log(host)}")
 
-    def _log(self, host: StackHost, name: str) -> str:
-        path = self._lab.hosts[host.name].folder / f"log/{name}.log"
-        return end_of(path).decode(errors="replace") if path.exists() else ""
-
-    def _quoted(self, text: str) -> str:
-        lines = dict.fromkeys(re.sub(r"(?m)^\d{4}-\S+ \S+ (\[\d+\] )?", "", text).splitlines()[-400:])
-        return "".join(
-            f"\n    {line}"
-            for line in excerpt(
-                redacted_log("\n".join(lines), self._cluster.credentials.passwords.values()), ()
-            )
-        )
-
-    def _errors(self, suspects: Iterable[StackHost]) -> str:
-        """Return the last error lines of each program on some hosts."""
-        parts = []
-        for host in suspects:
-            files = {
-                unit_log(one.unit): f" ({host.source(one.config).file})"
-                for one in self._services[host.name]
-                if one.config
-            }
-            for name in self._cluster.log_files(host.name):
-                if lines := re.findall(
-                    r"(?m)^.*(?:ERROR|FATAL|ALERT|PANIC|[Ee]rror:).*", self._log(host, name)
-                ):
-                    parts.append(
-                        f"\n--- {name} on {host.name}{files.get(name, '')}"
-                        + self._quoted("\n".join(lines[-4:]))
-                    )
-        return "".join(parts)
+    def _postgres_log(self, host: StackHost) -> str:
+        return self._logs.quoted(self._logs.text(host, "postgresql"))
 
 
 async def _together(steps: Iterable[Awaitable[object]]) -> None:

@@ -25,11 +25,17 @@ COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 
 @dataclass(frozen=True, slots=True)
 class HostFile:
-    """A file of a host. origin: its path on this machine, or "" if the lab supplied it."""
+    """A file of a host.
+
+    Attributes:
+        origin: Its path on this machine, or "" if the lab supplied it.
+        is_read: False if no service reads it.
+    """
 
     content: bytes
     origin: str = ""
     is_executable: bool = False
+    is_read: bool = True
 
     @property
     def text(self) -> str:

@@ -61,7 +61,9 @@ def _set_configuration_aside(host: StackHost, directory: str) -> None:
 def require_debian_tools(stack: Stack) -> None:
     """Raise UnavailableError if the services need Debian's cluster commands, and this machine lacks them."""
     for host in stack.hosts:
-        scripts = [file.text for file in host.files.values() if file.origin and file.is_executable]
+        scripts = [
+            file.text for file in host.files.values() if file.origin and file.is_read and file.is_executable
+        ]
         commands = [" ".join(one.argv) for one in services_of(host)]
         for name in _DEBIAN_TOOLS.findall("\n".join([*scripts, *commands])):
             if locate(name) is None and not host.matching(f"*bin/{name}"):

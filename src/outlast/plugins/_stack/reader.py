@@ -16,6 +16,8 @@ from outlast.config.document import Document
 from outlast.config.validate import validate
 from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack import facts, observed
+from outlast.plugins._stack.archive import note_shared_directories
+from outlast.plugins._stack.auth_query import require_auth_function
 from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
 from outlast.plugins._stack.first_boot import supply_first_boots
@@ -28,7 +30,10 @@ from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.patroni_files import hold_back
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
-from outlast.plugins._stack.services import note_units, running, supply_units
+from outlast.plugins._stack.services import running, supply_units
+from outlast.plugins._stack.side_services import leave_out_side_services
+from outlast.plugins._stack.unit_differences import note_units
+from outlast.plugins._stack.used_files import mark_unread_files
 from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
@@ -59,6 +64,9 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
             read_saved_differences(stack)
         else:
             stack = place(paths)
+    leave_out_side_services(stack)
+    if has_hosts(paths[0]):
+        mark_unread_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += [one for one in stack.differences if one.decisive]
@@ -73,7 +81,9 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
     if not running(stack, "patroni"):
         supply_first_boots(stack)
     _refuse_tags(stack)
+    require_auth_function(stack)
     note_units(stack)
+    note_shared_directories(stack)
     hold_back(stack)
     _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)

@@ -27,6 +27,7 @@ _DIRECTORIES: Final = (
     "/run/postgresql",
     "/var/log/postgresql",
     "/var/lib/haproxy",
+    "/var/log/pgbackrest",
 )
 _USERS: Final = re.compile(
     r"(?m)(?:^\s*(?:User=|Group=)|\b(?:script_user|user|group|sudo -u|su -) +|^user\s*=\s*)([a-z_][\w-]*)"
@@ -88,7 +89,11 @@ def postgres_home(host: StackHost) -> str:
 def supply_system(host: StackHost, stack: Stack) -> None:
     """Give a host its users, names, sshd and directories."""
     text, facts = statements(host), host_facts(host)
-    named = {"".join(groups) for other in stack.hosts for groups in _USERS.findall(statements(other))}
+    named = {
+        "".join(groups)
+        for other in stack.hosts
+        for groups in _USERS.findall(statements(other, unread_too=True))
+    }
     users = dict.fromkeys(("root", SSH_USER, "postgres", "nobody", "nogroup", *sorted(named)))
     ids = {name: place and 990 + place for place, name in enumerate(users)}
     homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}

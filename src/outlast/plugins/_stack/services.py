@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
 from outlast.plugins._deployment.settings import assignments
+from outlast.plugins._stack import repmgrd_script
 from outlast.plugins._stack.guest.units import (
     BY_HAND,
     STOPPED,
@@ -17,6 +18,8 @@ from outlast.plugins._stack.guest.units import (
     command,
     enabled_units,
     load_unit,
+    real_name,
+    section_of,
     split,
 )
 from outlast.plugins._stack.model import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
@@ -63,16 +66,12 @@ _ALIASES: Final = {
     "repmgr": "repmgrd",
     "zkServer.sh": "zookeeper",
 }
-_HONOURED: Final = re.compile(
-    r"Exec(Start(Pre|Post)?|Stop(Post)?|Reload)|Type|User|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit"
-    r"|Restart(Sec)?|SuccessExitStatus|StartLimit(Burst|Interval(Sec)?)|Kill(Mode|Signal)|Timeout(Start|Stop)?Sec"
-    r"|After|Before|Wants|Requires|PartOf|PermissionsStartOnly|(Runtime|State|Logs)Directory"
-    r"|(Condition|Assert)(PathExists|FileNotEmpty)|Description|Documentation|WantedBy"
-)
-_HARMLESS: Final = re.compile(
-    r"Group|Alias|Limit\w+|OOMScoreAdjust|Nice|IOScheduling\w+|Standard(Output|Error)|Syslog\w+|UMask|NotifyAccess"
-    r"|\w+DirectoryMode|RuntimeDirectoryPreserve|RequiresMountsFor|BindReadOnlyPaths|TasksMax|ReloadPropagatedFrom"
-)
+PROGRAMS: Final = frozenset({*_CONFIGS, *_ALIASES})
+_CHECK_DATA_DIRECTORY: Final = """\
+#!/bin/sh
+test -f "$1/PG_VERSION" -a -d "$1/base" || { echo "error: $1 is missing or empty"; exit 1; }
+"""
+"""What the script in PGDG's packages does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +83,11 @@ class HostService:
     program: str
     argv: list[str]
     config: str
+
+    @property
+    def has_own_unit(self) -> bool:
+        """Whether its command comes from a file of the user's."""
+        return any(self.host.files[one.path].origin for one in self.unit.directives.get("ExecStart", ()))
 
     def yaml(self) -> dict[str, Any]:
         """Return its configuration as YAML. Raises ConfigError."""
@@ -120,8 +124,13 @@ def supply_units(host: StackHost) -> None:
     for name, lines in DEFAULT_UNITS.items():
         program = _ALIASES.get(name, name)
         config = _usual_config(host, program) or _CONFIGS.get(program, ("",))[0]
-        text = "\n".join(["[Service]", *lines.split("; "), ""]).replace("CONFIG", config)
-        host.supply(f"/usr/lib/systemd/system/{name}.service", text)
+        directives = lines.replace("CONFIG", config).split("; ")
+        if name == "repmgrd" and repmgrd_script.DEFAULTS in host.files:
+            directives = [*repmgrd_script.directives(host, config), _RELOAD]
+        host.supply(f"/usr/lib/systemd/system/{name}.service", _unit_text(directives))
+    for unit in host.matching("*.service"):
+        for path in re.findall(r"/[\w./-]+-check-db-dir\b", host.text(unit)):
+            host.supply(path, _CHECK_DATA_DIRECTORY)
     modes = _start_modes(host)
     wanted = " ".join(f"{name}.service" for name, mode in modes.items() if mode == "auto")
     host.supply(
@@ -136,6 +145,21 @@ def supply_units(host: StackHost) -> None:
         started += manual
     at_boot = {service.unit.name for service in services}
     start_by_hand(host, *(name for name in started if name not in at_boot))
+
+
+def with_units(stack: Stack) -> Stack:
+    """Return a copy whose hosts have the default units, so that its services can be read."""
+    hosts = [replace(host, files=dict(host.files)) for host in stack.hosts]
+    for host in hosts:
+        supply_units(host)
+    return replace(stack, hosts=hosts)
+
+
+def _unit_text(directives: list[str]) -> str:
+    general = [one for one in directives if section_of(one.partition("=")[0]) == "Unit"]
+    return "\n".join(
+        ["[Unit]", *general, "[Service]", *(one for one in directives if one not in general), ""]
+    )
 
 
 def _start_modes(host: StackHost) -> dict[str, str]:
@@ -162,9 +186,35 @@ def list_units(host: StackHost, path: str, *units: str) -> None:
 
 def services_of(host: StackHost) -> list[HostService]:
     """Return the services that run in a new lab."""
-    services, names, stopped = [], enabled_units(host.files, host.text), host.text(STOPPED).split()
-    for name in names:  # grows while it is walked
-        if name in stopped or (unit := load_unit(name, host.files, host.text, host.name)) is None:
+    return [one for one in configured_services(host, host.text(STOPPED).split()) if not skip_reason(one)]
+
+
+def services_at_boot(host: StackHost) -> list[HostService]:
+    """Return those services, and the stopped ones that a reboot starts."""
+    return [one for one in configured_services(host) if not skip_reason(one)]
+
+
+def skip_reason(service: HostService) -> str:
+    """Return why the files keep an enabled service from starting, or ""."""
+    host, unit = service.host, service.unit
+    if unit.get("Description") == repmgrd_script.DESCRIPTION:
+        return repmgrd_script.skip_reason(host)
+    # Any other path may appear once the lab runs.
+    for path in unit.all("ConditionPathExists", "ConditionFileNotEmpty"):
+        is_configuration = path in (*service.argv[1:], *_CONFIGS.get(service.program, ()))
+        if is_configuration and path.startswith("/etc/") and not host.matching(f"{path}*"):
+            return "" if path in host.text(FIRST_BOOT) else f"{path} is missing"
+    return ""
+
+
+def configured_services(host: StackHost, without: Collection[str] = ()) -> list[HostService]:
+    """Return the enabled services that have a unit, and those that they want."""
+    services, names = list[HostService](), enabled_units(host.files, host.text)
+    for stated in names:  # grows while it is walked
+        name = real_name(stated, host.files, host.text)
+        if name in without or any(one.unit.name == name for one in services):
+            continue
+        if (unit := load_unit(name, host.files, host.text, host.name)) is None:
             continue
         names += [other for other in unit.related("Wants", "Requires") if other not in names]
         argv = command(unit.get("ExecStart"), unit.environment(host.text))[1]
@@ -182,40 +232,3 @@ def services_of(host: StackHost) -> list[HostService]:
 def running(stack: Stack, *programs: str) -> list[HostService]:
     """Return the services of some programs, in the order of their hosts."""
     return [service for host in stack.hosts for service in services_of(host) if service.program in programs]
-
-
-def note_units(stack: Stack) -> None:
-    """Record the units that the lab supplies or lacks, and the directives that its service manager ignores."""
-    for host in stack.hosts:
-        services = services_of(host)
-        for name in sorted(
-            set(enabled_units(host.files, host.text))
-            - {"ssh", "sshd", *host.text(STOPPED).split(), *(one.unit.name for one in services)}
-        ):
-            stack.differ(
-                host.name, f"{name}.service is enabled, but has no unit file", "the lab does not start it"
-            )
-        for path in host.files:
-            if re.fullmatch(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*", path):
-                stack.differ(
-                    host.source(path).file, "this file starts something", "the lab starts only services"
-                )
-        for service in services:
-            _note_unit(stack, host, service.unit)
-
-
-def _note_unit(stack: Stack, host: StackHost, unit: Unit) -> None:
-    if unit.name in DEFAULT_UNITS and not any(
-        host.files[one.path].origin for one in unit.directives.get("ExecStart", ())
-    ):
-        lab = f"the lab supplies one with Restart={unit.get('Restart', 'no')}"
-        stack.differ(host.name, f"there is no {unit.name}.service", lab, decisive=False)
-    for key, lines in unit.directives.items():
-        for one in () if _HONOURED.fullmatch(key) else lines:
-            stack.differ(
-                host.source(one.path).file,
-                key,
-                "the lab's service manager ignores it",
-                line=one.line,
-                decisive=not _HARMLESS.fullmatch(key),
-            )

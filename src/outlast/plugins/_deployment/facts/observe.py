@@ -12,9 +12,10 @@ from outlast.errors import ConfigError, OutlastError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._deployment.facts import managers, network, permissions, proxies
 from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ClusterFacts
-from outlast.plugins._deployment.facts.server import ServerSession, auth_function_name
+from outlast.plugins._deployment.facts.server import ServerSession
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
 from outlast.plugins._deployment.remote import printable
+from outlast.plugins._deployment.settings import auth_function_name
 
 T = TypeVar("T")
 _STATUS: Final = {

@@ -77,12 +77,6 @@ record fact free; df -Pk "$1" "$1/pg_wal/"
 """
 
 
-def auth_function_name(auth_query: str) -> tuple[str, str] | None:
-    """Return the schema, or "", and the name of the function that PgBouncer's ``auth_query`` selects from."""
-    found = re.search(r'(?i)\bfrom\s+(?!pg_catalog\.)(?:"?(\w+)"?\.)?"?(\w+)"?\s*\(', auth_query)
-    return ((found[1] or "").lower(), found[2].lower()) if found else None
-
-
 class ServerSession:
     """Queries a host's server as its own user, or with Patroni's superuser password."""
 

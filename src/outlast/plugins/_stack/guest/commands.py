@@ -169,7 +169,7 @@ async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int
 async def _control(manager: ServiceManager, verb: str, name: str) -> tuple[int, str]:
     if (service := manager.find(name)) is None:
         return 5, f"Unit {name}.service not found."
-    worked = True
+    name, worked = service.unit.name, True
     match verb:
         case "is-active" | "status":
             running = " (running)" if verb == "status" and service.pid else ""

@@ -1,7 +1,7 @@
 """Starts, stops and restarts services as their units say.
 
 systemd needs a writable cgroup and several user ids, and its stand-ins switch users with setuid. A host that an
-ordinary user makes has neither. ``services.py`` reports the directives that this manager ignores.
+ordinary user makes has neither. ``unit_differences.py`` reports the directives that this manager ignores.
 """
 
 from __future__ import annotations
@@ -18,8 +18,16 @@ from pathlib import Path
 from typing import Final
 
 from outlast.plugins._stack.guest import processes
+from outlast.plugins._stack.guest.conditions import unmet_condition
 from outlast.plugins._stack.guest.journal import FAILED, datagrams, log, output_of, unit_log
-from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES, Unit, command, enabled_units, load_unit
+from outlast.plugins._stack.guest.units import (
+    UNIT_DIRECTORIES,
+    Unit,
+    command,
+    enabled_units,
+    load_unit,
+    real_name,
+)
 
 TIMEOUT_S: Final = 90.0
 POLL_S: Final = 0.05
@@ -55,7 +63,16 @@ async def _end(left: Callable[[], list[int]], number: int, timeout_s: float | No
 
 
 def _starts_after(unit: Unit, other: Unit) -> bool:
-    return unit is not other and (other.name in unit.related("After") or unit.name in other.related("Before"))
+    is_ordered = other.names.intersection(unit.related("After")) or unit.names.intersection(
+        other.related("Before")
+    )
+    return unit is not other and bool(is_ordered)
+
+
+def _is_postgres_ready(pid: int) -> bool:
+    """Return whether a process is a PostgreSQL that would notify systemd now. Not every build can."""
+    lines = _read(f"/proc/{pid}/cwd/postmaster.pid").splitlines()
+    return lines[:1] == [str(pid)] and "".join(lines[7:8]).strip() in ("ready", "standby")
 
 
 class _ExitedError(Exception):
@@ -83,8 +100,13 @@ class UnitSupervisor:
         async with self._lock:
             self.is_held = False
             if self._task is None or self._task.done():
-                if not self._meets_conditions():
-                    return True
+                for kind in ("Condition", "Assert"):
+                    if unmet := unmet_condition(self.unit, kind):
+                        log(
+                            self._log,
+                            f"ERROR: {self.unit.name}.service is skipped, because {unmet} is not met",
+                        )
+                        return kind == "Condition"
                 self._started = asyncio.Future()
                 self._task = asyncio.create_task(self._supervise())
         return await asyncio.shield(self._started) or self.state == "active"
@@ -114,15 +136,8 @@ class UnitSupervisor:
         if b"READY=1" in self._notices.recv(4096):
             self._ready.set()
 
-    def _meets_conditions(self) -> bool:
-        keys = [kind + test for kind in ("Condition", "Assert") for test in ("PathExists", "FileNotEmpty")]
-        unmet = [one for one in self.unit.all(*keys) if Path(one.lstrip("!")).exists() == one.startswith("!")]
-        if unmet:
-            log(
-                self._log,
-                f"ERROR: {self.unit.name}.service is skipped, because its condition {unmet[0]} is not met",
-            )
-        return not unmet
+    def _is_ready(self) -> bool:
+        return self._ready.is_set() or _is_postgres_ready(self.pid)
 
     def _enter(self, state: str, detail: str = "") -> None:
         self.state = state
@@ -152,7 +167,8 @@ class UnitSupervisor:
             recent = sum(time.monotonic() + delay_s - start < interval_s for start in starts)
             is_final = self.is_held or ending not in _RESTARTS_AFTER.get(unit.get("Restart"), ())
             is_final |= 0 < unit.seconds("StartLimitBurst", default=5) <= recent
-            if not is_clean and (is_final or len(starts) == 3):
+            is_final |= str(status) in " ".join(unit.all("RestartPreventExitStatus")).split()
+            if not is_clean and (is_final or len(starts) == 3 or ending == "timeout"):
                 log(FAILED, unit.name)
             if is_final:
                 return
@@ -176,7 +192,7 @@ class UnitSupervisor:
             else:
                 self.pid = processes.spawn(*self._launch("ExecStart", unit.get("ExecStart")))
             exited = processes.exit_of(self.pid) if self.pid else None
-            while exited and kind.startswith("notify") and not self._ready.is_set():
+            while exited and kind.startswith("notify") and not self._is_ready():
                 if (await asyncio.wait({exited}, timeout=POLL_S))[0]:
                     return exited.result() or 1
             await self._run("ExecStartPost")
@@ -250,10 +266,12 @@ class ServiceManager:
 
     def enabled(self) -> list[str]:
         """Return the services that start at boot."""
-        return enabled_units(_unit_files(), _read)
+        paths = _unit_files()
+        return [real_name(name, paths, _read) for name in enabled_units(paths, _read)]
 
     def find(self, name: str) -> UnitSupervisor | None:
-        """Return a service, or None if it has no unit."""
+        """Return a service by its name or an alias, or None if it has no unit."""
+        name = name if name in self._services else real_name(name, _unit_files(), _read)
         if name not in self._services and (
             unit := load_unit(name, _unit_files(), _read, socket.gethostname())
         ):
@@ -278,8 +296,9 @@ class ServiceManager:
         asked = list(names)
         wanted, services = list(asked), {}
         for name in wanted:  # grows while it is walked
-            if name not in without and name not in services and (service := self.find(name)):
-                services[name] = service
+            service = self.find(name)
+            if service and service.unit.names.isdisjoint(without) and service.unit.name not in services:
+                services[service.unit.name] = service
                 wanted += service.unit.related("Wants", "Requires")
 
         async def start(name: str, service: UnitSupervisor) -> bool:

@@ -35,6 +35,7 @@ class SealPlan(TypedDict):
         layers: The directories that make up ``/usr`` below the host's own, the first on top.
         visible: The machine's paths that the host may read: Python, PostgreSQL and a few tables in /etc.
         own: Directories below /usr that hold only the host's files, and are writable.
+        shared: The directories that all hosts share, each with its source, which must be in memory.
         network: The commands of ``ip -batch`` that configure the interface.
         outside: The network namespace of the user's machine.
         is_sparse: Whether files get their space only when they are written. etcd reserves 128 MB, here of memory.
@@ -43,6 +44,7 @@ class SealPlan(TypedDict):
     layers: list[str]
     visible: list[str]
     own: list[str]
+    shared: dict[str, str]
     device: str
     network: list[str]
     outside: str
@@ -70,6 +72,7 @@ def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
         shutil.rmtree(name, ignore_errors=True)
         Path(name).mkdir(exist_ok=True)
     _mount_programs(plan)
+    _mount_shared(plan)
     _mount_devices()
     _mount_kernel(first_pid)
     pivot_root, identity_calls = SYSTEM_CALLS[platform.machine()]
@@ -134,6 +137,12 @@ def _mount_programs(plan: SealPlan) -> None:
         os.close(handle)
     for path in plan["visible"]:
         _show(path, path)
+
+
+def _mount_shared(plan: SealPlan) -> None:
+    for path, source in plan["shared"].items():
+        mount(source, place := _place(path), None, MS_BIND)
+        set_read_only(place, False, recursive=False)
 
 
 def _mount_devices() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
@@ -15,6 +15,19 @@ BY_HAND: Final = "/etc/outlast/started-by-hand"
 """Lists the services that run, but that a reboot does not start."""
 STOPPED: Final = "/etc/outlast/stopped"
 """Lists the services that a reboot starts, but that do not run now."""
+CONDITIONS: Final = ("PathExists", "PathIsDirectory", "FileNotEmpty", "DirectoryNotEmpty", "FileIsExecutable")
+_SECTIONS: Final = {
+    "Unit": re.compile(
+        r"Description|Documentation|After|Before|Wants|Requires|Requisite|BindsTo|PartOf|Conflicts|OnFailure"
+        r"|(Condition|Assert)\w+|StartLimitIntervalSec|DefaultDependencies|RequiresMountsFor|ReloadPropagatedFrom"
+    ),
+    "Service": re.compile(
+        r"Exec\w+|Type|User|Group|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit|Restart\w*|Kill\w+"
+        r"|SuccessExitStatus|Timeout\w*Sec|PermissionsStartOnly|\w+Directory|Limit\w+|OOMScoreAdjust|WatchdogSec"
+    ),
+    "Install": re.compile(r"WantedBy|RequiredBy|Alias|Also|DefaultInstance"),
+}
+"""The directives that belong in each section. StartLimitBurst and StartLimitInterval work in the first two."""
 _QUOTED: Final = r"""(?s:'([^']*)'|"((?:[^"\\]|\\.)*)")"""
 _VARIABLE: Final = rf"(?ms)^[ \t]*(\w+)[ \t]*=[ \t]*((?:{_QUOTED}[ \t]*)*)((?:[^\\\n]|\\.)*)"
 """An assignment in an EnvironmentFile. Unlike in a shell, quotes count only at the start of the value."""
@@ -31,10 +44,21 @@ class Directive(NamedTuple):
 
 @dataclass(slots=True)
 class Unit:
-    """A service, with its drop-ins. name: without ``.service``."""
+    """A service, with its drop-ins.
+
+    Attributes:
+        name: Without ``.service``.
+        misplaced: The directives that systemd ignores, because they are in the wrong section.
+    """
 
     name: str
     directives: dict[str, list[Directive]] = field(default_factory=dict)
+    misplaced: list[tuple[str, Directive]] = field(default_factory=list)
+
+    @property
+    def names(self) -> set[str]:
+        """Its name and its aliases."""
+        return {self.name, *self.related("Alias")}
 
     def all(self, *keys: str) -> list[str]:
         """Return every value of some directives."""
@@ -94,11 +118,43 @@ def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
     return line.removesuffix(rest), argv
 
 
+def section_of(key: str) -> str:
+    """Return the section in which a directive belongs, or "" if that is not known."""
+    return next((section for section, keys in _SECTIONS.items() if keys.fullmatch(key)), "")
+
+
+def _is_misplaced(key: str, section: str) -> bool:
+    return section_of(key) != section if section_of(key) else section not in ("Unit", "Service")
+
+
+def _places(name: str) -> list[str]:
+    prefix, at, _ = name.partition("@")
+    return [f"{directory}/{stem}.service" for stem in (name, prefix + at) for directory in UNIT_DIRECTORIES]
+
+
+def is_masked(name: str, paths: Collection[str], read: Callable[[str], str]) -> bool:
+    """Return whether a service's file is empty, or a link to /dev/null."""
+    main = next((path for path in _places(name) if path in paths), None)
+    return main is not None and not read(main)
+
+
+def real_name(name: str, paths: Collection[str], read: Callable[[str], str]) -> str:
+    """Return the service of which a name is an alias, or else that name. A copy turns an alias's link into a file."""
+    declared = re.compile(rf"(?m)^\s*Alias\s*=(.*\s)?{re.escape(name)}\.service\b")
+    main = next((path for path in _places(name) if path in paths), None)
+    if main is not None and not declared.search(read(main)):
+        return name
+    units = (
+        path for path in sorted(paths) if path.endswith(".service") and path.startswith(UNIT_DIRECTORIES)
+    )
+    stems = (PurePosixPath(path).stem for path in units if declared.search(read(path)))
+    return next((stem for stem in stems if stem != name), name)
+
+
 def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostname: str) -> Unit | None:
     """Return a service, or None if it is missing or masked. paths: all files of the host that may be units."""
-    prefix, at, instance = name.partition("@")
-    known = set(paths)
-    places = [f"{directory}/{stem}.service" for stem in (name, prefix + at) for directory in UNIT_DIRECTORIES]
+    prefix, _, instance = name.partition("@")
+    known, places = set(paths), _places(name)
     main = next((path for path in places if path in known), None)
     if main is None or not read(main):
         return None
@@ -131,7 +187,11 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
             value = re.sub(r"\\\n(?:[ \t]*[#;].*\n)*", " ", line[2]).strip()
             value = re.sub("%(.)", lambda one: specifiers.get(one[1], one[0]), value)
             directive = Directive(value, path, text.count("\n", 0, line.start()) + 1)
-            unit.directives[line[1]] = [*unit.directives.get(line[1], ()), directive] if value else []
+            section = ["", *re.findall(r"(?m)^[\ufeff \t]*\[([\w-]+)\]", text[: line.start()])][-1]
+            if _is_misplaced(line[1], section):
+                unit.misplaced += [] if section.startswith("X-") else [(line[1], directive)]
+            else:
+                unit.directives[line[1]] = [*unit.directives.get(line[1], ()), directive] if value else []
     return unit
 
 

@@ -120,6 +120,11 @@ def _place_named(site: LooseSite, host: StackHost, files: Sequence[LooseFile]) -
             site.put(host, real[0], file)
         elif host in site.nodes and file.find(r"^REPMGRD_ENABLED=\W?yes"):
             site.put(host, "/etc/default/repmgrd", file)
+            for stated in file.find(r"^REPMGRD_CONF=\W?(/[\w./-]+)"):
+                for _, _, config, _ in (one for one in site.started if one[:2] == ("repmgrd", host)):
+                    site.put(host, stated, config)
+        elif host in site.nodes and file.path.name == "pgbackrest.conf":
+            site.put(host, "/etc/pgbackrest.conf", file)
     done: set[str] = set()
     while waiting := sorted(host.files.keys() - done):
         done.update(waiting)

@@ -17,6 +17,7 @@ from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.directory import has_hosts, read_file
 from outlast.plugins._stack.facts import host_facts
 from outlast.plugins._stack.gaps import ADDRESS
+from outlast.plugins._stack.guest.units import section_of
 from outlast.plugins._stack.loose.files import LooseFile, _kind, _listed
 from outlast.plugins._stack.loose.patroni import _SEED
 from outlast.plugins._stack.loose.stores import _option
@@ -142,6 +143,9 @@ def _origin(host: StackHost, path: str) -> str:
 
 
 def _check_unit(review: FileReview, service: HostService, programs: set[str]) -> None:
+    for key, one in service.unit.misplaced:
+        at = FileSetting("unit", _origin(service.host, one.path), one.line, (key,), one.value)
+        review.add("unit-wrong-section", at, section=section_of(key) or "Service")
     entries = {
         key: FileSetting("unit", _origin(service.host, one.path), one.line, (key,), one.value)
         for key, lines in service.unit.directives.items()

@@ -32,6 +32,11 @@ rules:
     summary: "{program} is configured on this host, but no enabled service starts it"
     consequence: It does not run after a reboot. Its file was not reviewed.
     correction: Enable its service, or remove the file.
+  unit-wrong-section:
+    severity: warning
+    summary: "{key} is outside the section [{section}]"
+    consequence: systemd ignores it there.
+    correction: Move it to [{section}].
   unit-no-restart:
     severity: warning
     in: unit

@@ -1,0 +1,81 @@
+"""Finds where a stack archives its WAL. The hosts share that directory, as they would over NFS."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.model import Stack, StackHost
+
+_DEFAULT_REPOSITORY: Final = "/var/lib/pgbackrest"
+_PUSH: Final = re.compile(r"""((?:/[\w./-]*/)?pgbackrest)\s([^;&|"'\n]*\barchive-push\b[^;&|"'\n]*)""")
+_OPTION: Final = re.compile(
+    r"--(stanza|config(?:-path|-include-path)?|repo\d*-[\w-]+|pg1?-path)[= ]([\w./-]+)"
+)
+_SYSTEM_DIRECTORY: Final = re.compile(r"/(usr|dev|proc|sys|run|etc|bin|sbin|lib)(/.*)?|/(var|tmp)?")
+
+
+def _text(stack: Stack, host: StackHost) -> str:
+    return statements(host) + "\n" + (stack.live_settings.text if stack.live_settings else "")
+
+
+def shared_directories(stack: Stack) -> list[str]:
+    """Return pgBackRest's repositories, and the directories that both archive_command and restore_command name."""
+    nodes = [host for host in stack.hosts if host_facts(host)["port"]]
+    found = {posixpath.normpath(path) for host in nodes for path in _directories(_text(stack, host))}
+    taken = [path for host in stack.hosts for path in (*host.files, f"{host_facts(host)['data']}/")]
+    data = tuple(f"{host_facts(host)['data'].rstrip('/')}/" for host in nodes)
+    return sorted(
+        path
+        for path in found
+        if not _SYSTEM_DIRECTORY.fullmatch(path)
+        and not path.startswith(data)
+        and not any(one.startswith(f"{path}/") for one in taken)
+    )
+
+
+def _directories(text: str) -> Iterator[str]:
+    if _PUSH.search(text):
+        options = re.findall(r"(?m)(?:^\s*|--)repo(\d*)-(path|host|type)\s*=\s*([\w./-]+)", text)
+        repositories = {"1": {}} if not options else dict[str, dict[str, str]]()
+        for number, key, value in options:
+            repositories.setdefault(number or "1", {})[key] = value
+        for one in repositories.values():
+            if "host" not in one and one.get("type", "posix") in ("posix", "cifs"):
+                yield one.get("path", _DEFAULT_REPOSITORY)
+    written, read = (
+        {
+            path
+            for command in re.findall(rf"""\b{setting}\b["']?\s*[:=]\s*("[^"\n]*"|.*)""", text)
+            for path in re.findall(r"(?<![\w:.@/-])(/[\w./-]+)/%f", command)
+        }
+        for setting in ("archive_command", "restore_command")
+    )
+    yield from written & read
+
+
+def note_shared_directories(stack: Stack) -> None:
+    """Record that the lab assumes a shared archive."""
+    for path in shared_directories(stack):
+        lab = "the lab's hosts share that directory; check that yours do"
+        stack.differ(stack.origin, f"WAL is archived in {path}", lab, decisive=False)
+
+
+def stanza_command(stack: Stack, host: StackHost) -> list[str]:
+    """Return the command that creates pgBackRest's stanza, or [] if there is none to create."""
+    observed = stack.observed.host(host.name) if stack.observed else None
+    if observed and observed.server and observed.server.archiver.is_failing:
+        return []  # a missing stanza may be the cause
+    if not (pushes := _PUSH.findall(_text(stack, host))):
+        return []
+    program, arguments = pushes[-1]  # the live settings come last
+    options = dict(_OPTION.findall(arguments))
+    sections = re.findall(
+        r"(?m)^\[(?!global\])([\w-]+)\]", "\n".join(map(host.text, host.matching("*pgbackrest*.conf")))
+    )
+    if not options.setdefault("stanza", "".join(sections[:1])):
+        return []
+    return [program, *(f"--{key}={value}" for key, value in options.items()), "--no-online", "stanza-create"]

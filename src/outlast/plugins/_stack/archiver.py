@@ -1,0 +1,39 @@
+"""Reports an archive_command that keeps failing in a lab, with the program's own error."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast._secrets import redacted_log
+from outlast.clusters.early_exit import excerpt
+from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
+from outlast.run.node_logs import end_of
+
+IS_FAILING: Final = """
+SELECT failed_count >= 3 AND last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver
+"""
+"""The archiver tries three times before it waits for a minute."""
+_FAILED: Final = re.compile(r"archive command (failed|was terminated).*")
+_OF_POSTGRESQL: Final = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|DETAIL|HINT|STATEMENT|CONTEXT):  | INFO: ")
+_LINES_BEFORE: Final = 12
+
+
+def failure_of(node: str, logs: Mapping[str, Path], secrets: Iterable[str]) -> LabDifference:
+    """Return the difference for a node whose archiver fails. logs: by their names."""
+    # Without a logging collector, what the command prints goes to Patroni's log.
+    paths = [path for name, path in logs.items() if name in ("postgresql", "patroni")]
+    lines = sorted(
+        (line for path in paths for line in end_of(path).decode(errors="replace").splitlines()),
+        key=lambda line: line[:23],
+    )
+    reason = "its log does not say why"
+    if failures := [number for number, line in enumerate(lines) if _FAILED.search(line)]:
+        before = lines[max(0, failures[-1] - _LINES_BEFORE, *failures[-2:-1]) : failures[-1]]
+        printed = [line for line in before if not _OF_POSTGRESQL.search(line)]
+        errors = [line for line in printed if re.search(r"(?i)error|cannot|not found|denied|no such", line)]
+        reason = " ".join(" ".join(line[24:] for line in errors[:2] or [lines[failures[-1]]]).split())
+    reason = "".join(excerpt(redacted_log(reason, secrets), ()))
+    return LabDifference(file=node, yours=FAILING_ARCHIVER, lab=reason, decisive=False)

@@ -1,0 +1,39 @@
+"""Does what Debian's /etc/init.d/repmgrd does with /etc/default/repmgrd, as a unit."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.plugins._stack.guest.units import split
+from outlast.plugins._stack.model import StackHost
+
+DEFAULTS: Final = "/etc/default/repmgrd"
+DESCRIPTION: Final = "The lab's stand-in for /etc/init.d/repmgrd"
+
+
+def _variables(host: StackHost) -> dict[str, str]:
+    lines = re.findall(r"(?m)^\s*(?:export\s+)?REPMGRD_(\w+)=(.*)", host.text(DEFAULTS))
+    return {name: " ".join(split(re.sub(r"\s#.*", "", value))) for name, value in lines}
+
+
+def skip_reason(host: StackHost) -> str:
+    """Return why the script exits without starting repmgrd, or ""."""
+    variables = _variables(host)
+    if not variables.get("ENABLED", "").lower().startswith("y"):
+        return f"REPMGRD_ENABLED is not yes in {DEFAULTS}"
+    return "" if variables.get("CONF") else f"REPMGRD_CONF is not set in {DEFAULTS}"
+
+
+def directives(host: StackHost, usual_config: str) -> list[str]:
+    """Return the lines of the unit. If the script would not start repmgrd, a condition that never holds is one."""
+    variables = _variables(host)
+    program, config = variables.get("BIN", "/usr/bin/repmgrd"), variables.get("CONF") or usual_config
+    options = re.sub(r"(?<!\S)(-d|--(no-)?daemonize\S*)(?!\S)", "", variables.get("OPTS", ""))
+    return [
+        f"Description={DESCRIPTION}",
+        "After=postgresql.service",
+        *([f"ConditionPathExists=!{DEFAULTS}"] if skip_reason(host) else []),
+        f"User={variables.get('USER', 'postgres')}",
+        f"ExecStart={program} -f {config} {options} --daemonize=false",
+    ]

@@ -1,0 +1,86 @@
+"""Leaves out the services and scheduled jobs that take no part in a failover, such as chrony and backups."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from typing import Final
+
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES, enabled_units
+from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.services import services_at_boot, with_units
+from outlast.plugins._stack.used_files import files_named
+
+_SIDE_NAME: Final = re.compile(
+    r"(chronyd?|chrony-wait|ntp(d|sec|date)?|openntpd|systemd-\w+|r?syslog(-ng)?|crond?|atd|auditd|dbus|irqbalance|tuned"
+    r"|logrotate|sysstat|fstrim|smartd|snmpd|postfix|exim4|unattended-upgrades|apt-daily.*|man-db|cloud-(init|config|final).*"
+    r"|qemu-guest-agent|open-vm-tools|vmtoolsd|amazon-ssm-agent|disable-(thp|transparent-huge-?pages)"
+    r"|prometheus.*|.*[_-]exporter|netdata|telegraf|collectd|zabbix.*|nagios.*|nrpe|icinga2|munin-node|datadog-agent.*"
+    r"|pmm-agent|grafana.*|alloy|promtail|vector|fluent-?(d|bit)|td-agent|(file|metric)beat|pgwatch.*|pgbadger"
+    r"|.*backup.*|pg_dump.*|pgbackrest[_-](full|diff|incr|expire|check).*)(@.*)?"
+)
+_ROUTINE_WORK: Final = re.compile(
+    r"\b(backup|pg_dump(all)?|vacuumdb|reindexdb|logrotate|pgbadger|pg_repack)\b"
+)
+_CHANGES_CLUSTER: Final = re.compile(
+    r"\b(systemctl|service)\b.*\b(start|stop|restart|reload|kill)\b"
+    r"|\bpatronictl\b.*\b(switchover|failover|restart|reinit|reload|pause|resume|edit-config|remove)\b"
+    r"|\brepmgr\b.*\b(promote|follow|switchover|rejoin|pause)\b|\bip +a\w* +(add|del)"
+    r"|\b(pg_ctl(cluster)?|pg_promote|pg_wal_replay_pause|pg_drop_replication_slot|pcp_\w+|etcdctl +(put|del|rm|member)"
+    r"|p?kill(all)?|reboot|iptables|nft)\b|(?i:alter system)"
+)
+_JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
+_IDLE_UNIT: Final = b"[Service]\nType=oneshot\nRemainAfterExit=on\n"
+"""Other units and scripts can still start it, and wait for it."""
+
+
+def leave_out_side_services(stack: Stack) -> None:
+    """Replace such services with units that do nothing, and record the jobs that the lab does not run."""
+    for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
+        services = services_at_boot(complete)
+        names = {*enabled_units(host.files, host.text), *(one.unit.name for one in services)}
+        names -= {one.unit.name for one in services if one.program}
+        for name in sorted(filter(_SIDE_NAME.fullmatch, names)):
+            if not _CHANGES_CLUSTER.search(_text_of(host, _unit_files(host, name))):
+                _replace_unit(host, name)
+                lab = "the lab does not run it, because a failover does not depend on it"
+                stack.differ(host.name, f"{name}.service", lab, decisive=False)
+        for path in filter(_JOB.fullmatch, host.files):
+            stack.differ(
+                host.source(path).file,
+                "this file starts something",
+                "the lab starts only services",
+                decisive=not _is_routine(host, path),
+            )
+
+
+def _unit_files(host: StackHost, name: str) -> list[str]:
+    stems = {name, re.sub("@.*", "@", name)}
+    return [
+        path for top in UNIT_DIRECTORIES for stem in stems for path in host.matching(f"{top}/{stem}.service*")
+    ]
+
+
+def _text_of(host: StackHost, paths: list[str]) -> str:
+    """Return the commands in some files, and the scripts that they run."""
+    commands = re.sub(r"(?m)^(?!ExecStart)\w+=.*", "", "\n".join(code_of(host.text(path)) for path in paths))
+    scripts = [path for path in files_named(host, (), [commands]) if host.text(path).startswith("#!")]
+    return "\n".join([commands, *(code_of(host.text(path)) for path in scripts)])
+
+
+def _replace_unit(host: StackHost, name: str) -> None:
+    for path in _unit_files(host, name):
+        if ".service.d/" in path:
+            del host.files[path]
+    host.files[f"{UNIT_DIRECTORIES[0]}/{name}.service"] = HostFile(_IDLE_UNIT)
+
+
+def _is_routine(host: StackHost, job: str) -> bool:
+    """Return whether a timer or a cron file is known to leave the cluster alone."""
+    name = posixpath.basename(job).removesuffix(".timer").removesuffix(".socket")
+    stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(job))
+    text = _text_of(host, [job, *_unit_files(host, next(iter(stated), name))])
+    return bool(_SIDE_NAME.fullmatch(name) or _ROUTINE_WORK.search(text)) and not _CHANGES_CLUSTER.search(
+        text
+    )

@@ -1,0 +1,90 @@
+"""Reads the logs of a lab that is starting, quotes them when it fails, and keeps them."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from outlast._secrets import redacted_log
+from outlast.clock import timestamp
+from outlast.clusters.early_exit import excerpt
+from outlast.hosts.state import state_folder
+from outlast.plugins._stack.cluster import StackCluster
+from outlast.plugins._stack.guest.journal import unit_log
+from outlast.plugins._stack.model import StackHost
+from outlast.plugins._stack.services import HostService
+from outlast.run.node_logs import end_of
+
+KEPT_MAX: Final = 20
+_ERROR_LINE: Final = re.compile(r"(?m)^.*(?:ERROR|FATAL|ALERT|PANIC|[Ee]rror:).*")
+_OF_A_FILE: Final = re.compile(
+    r"(?i)\b(config(uration)?(parse)?(error)?|parameter|syntax|pars(e|er|ing)|yaml"
+    r"|invalid value|unknown (keyword|option))\b"
+)
+_OF_THE_LAB: Final = re.compile(
+    r"(ModuleNotFound|Import)Error|No module named|Can not find suitable|error: cannot run|command not found"
+    r"|error while loading shared|No space left|Cannot allocate memory|not supported by this build"
+)
+
+
+def is_file_at_fault(log: str) -> bool:
+    """Return whether a failed program complains about its configuration, and not about the lab."""
+    complaints = re.findall(r"(?im)^.*(?:error|fatal|alert|invalid|unknown|cannot|failed).*", log)
+    return any(map(_OF_A_FILE.search, complaints)) and not _OF_THE_LAB.search(log)
+
+
+class StartLogs:
+    """The logs of a cluster's hosts. All that it quotes or keeps is free of passwords."""
+
+    def __init__(self, cluster: StackCluster) -> None:
+        self._cluster = cluster
+
+    def text(self, host: StackHost, name: str) -> str:
+        """Return the end of a log, or "" if there is none."""
+        path = self._cluster.lab.hosts[host.name].folder / f"log/{name}.log"
+        return end_of(path).decode(errors="replace") if path.exists() else ""
+
+    def quoted(self, text: str) -> str:
+        """Return a text's errors and last lines, indented."""
+        lines = dict.fromkeys(re.sub(r"(?m)^\d{4}-\S+ \S+ (\[\d+\] )?", "", text).splitlines()[-400:])
+        return "".join(f"\n    {line}" for line in excerpt(self._redacted("\n".join(lines)), ()))
+
+    def errors(self, suspects: Iterable[StackHost]) -> str:
+        """Return the last error lines of each program on some hosts."""
+        return "".join(
+            f"\n--- {name} on {host.name}" + self.quoted("\n".join(lines[-4:]))
+            for host in suspects
+            for name in self._cluster.log_files(host.name)
+            if (lines := _ERROR_LINE.findall(self.text(host, name)))
+        )
+
+    def failure_of(self, service: HostService) -> str:
+        """Return the message for a unit that has failed."""
+        host, name = service.host, service.unit.name
+        names = dict.fromkeys([unit_log(service.unit), *["postgresql"] * (service.program == "patroni")])
+        logs = [self.text(host, one) for one in names]
+        if f"{name}.service is failed (timeout" in self.text(host, "systemd"):
+            what = f"did not become ready on {host.name} in time (Type={service.unit.get('Type', 'simple')})"
+        elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):
+            what = f"failed on {host.name} with {host.source(service.config).file}"
+        else:
+            what = f"failed on {host.name}"
+        return f"{name} {what}:" + "".join(map(self.quoted, logs))
+
+    def keep(self, hosts: Iterable[StackHost]) -> Path:
+        """Copy the logs out of the lab, and return their directory. Raises OSError."""
+        parent = state_folder() / "failed-starts"
+        folder = parent / f"{timestamp()}-{self._cluster.lab.folder.name}"
+        folder.mkdir(parents=True, exist_ok=True)
+        for host in hosts:
+            for name in self._cluster.log_files(host.name):
+                (folder / f"{host.name}-{name}.log").write_text(self._redacted(self.text(host, name)))
+        for old in sorted(parent.iterdir())[:-KEPT_MAX]:
+            shutil.rmtree(old, ignore_errors=True)
+        return folder
+
+    def _redacted(self, text: str) -> str:
+        return redacted_log(text, self._cluster.credentials.passwords.values())

@@ -1,0 +1,98 @@
+"""Finds the files that a host's services read. When in doubt, a file counts as read."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._stack.model import FIRST_BOOT, Stack, StackHost
+from outlast.plugins._stack.services import PROGRAMS, HostService, services_at_boot, with_units
+
+_ALWAYS_READ: Final = re.compile(
+    rf"{FIRST_BOOT}|/dev/.*|.*/\.[^/]*|.*\.(so|control|preset)|/usr/.*/extension/.*|.*\.wants/.*"
+    r"|/etc/(hosts|hostname|resolv\.conf|environment|profile.*|sysctl.*\.conf|outlast/.*|postgresql-common/.*)"
+    r"|/etc/default/repmgrd"
+)
+_SPARE_COPY: Final = re.compile(
+    r".*(~|[.-](sample|example|dist|default|bak|backup|old|orig|save|disabled|swp|rpm\w+|dpkg-\w+|ucf-\w+|\d{6,}))"
+)
+_READ_THEIR_DIRECTORY: Final = ("postgres", "pgpool", "zookeeper", "consul")
+_WORD: Final = re.compile(r"([\w.@+/-]+)([$%*{]?)")
+
+
+def mark_unread_files(stack: Stack) -> None:
+    """Mark the files that no service reads. They stay on their hosts, where a drill's command may use them."""
+    live = stack.live_settings.text if stack.live_settings else ""
+    for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
+        paths = [path for path in host.files if _ALWAYS_READ.fullmatch(path)]
+        texts = [live]
+        for service in services_at_boot(complete):
+            paths += _own_files(service)
+            texts.append(_directives(service))
+        for path in host.files.keys() - files_named(complete, paths, texts):
+            host.files[path] = replace(host.files[path], is_read=not host.files[path].origin)
+
+
+def text_read_by(service: HostService) -> str:
+    """Return a service's directives, its configuration, and the scripts and other files that these name."""
+    host, directives = service.host, _directives(service)
+    paths = files_named(host, _own_files(service), [directives])
+    return "\n".join([directives, *(_code(host, path) for path in sorted(paths) if "/systemd/" not in path)])
+
+
+def files_named(host: StackHost, paths: Iterable[str], texts: Iterable[str] = ()) -> set[str]:
+    """Return some files, those that they or some texts name, and so on."""
+    found = {*paths, *(path for text in texts for path in _named_in(host, "/", text))}
+    waiting = list(found)
+    for path in waiting:  # grows while it is walked
+        named = set(_named_in(host, posixpath.dirname(path), _code(host, path))) - found
+        found |= named
+        waiting += named
+    return found
+
+
+def _code(host: StackHost, path: str) -> str:
+    text = host.text(path)
+    return "" if "\0" in text[:100] else re.sub(r"(?m)^(Description|Documentation)=.*", "", code_of(text))
+
+
+def _directives(service: HostService) -> str:
+    """Return the directives with which a unit names files, with its specifiers replaced."""
+    keys = [key for key in service.unit.directives if re.match("Exec|Environment|WorkingDirectory", key)]
+    return "\n".join(service.unit.all(*keys))
+
+
+def _own_files(service: HostService) -> Iterator[str]:
+    yield from (one.path for lines in service.unit.directives.values() for one in lines)
+    if service.config:
+        yield service.config
+    if service.config and service.program in _READ_THEIR_DIRECTORY:
+        beside = service.host.matching(f"{posixpath.dirname(service.config)}/*")
+        yield from (path for path in beside if not _SPARE_COPY.fullmatch(path))
+
+
+def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
+    """Yield the files that a text names, alone or by their directory. directory: where relative paths start."""
+    endings, beginnings = set[str](), set[str]()
+    for word, wildcard in set(_WORD.findall(re.sub(r"\bPATH=\S+", "", text))):
+        path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
+        name = posixpath.basename(path)
+        if word.lstrip("-").startswith("/"):
+            endings.add(path)  # a variable may precede it
+        else:
+            endings |= {f"/{name}", f"/{name}.py", f"/{name}.service"}
+            beginnings.add(f"/etc/systemd/system/{name.removesuffix('.service')}.service.d/")
+        if name not in PROGRAMS:  # a command such as pgbackrest finds its own configuration
+            beginnings |= (
+                {f"/etc/{name}/", f"/etc/{name}.conf"} if name not in ("default", "systemd") else set()
+            )
+        if path.count("/") > 1 and word.strip("./"):
+            beginnings.add(path if wildcard else f"{path}/")
+    suffixes, prefixes = tuple(endings), tuple(beginnings)
+    for path in host.files:
+        if path.endswith(suffixes) or (path.startswith(prefixes) and not _SPARE_COPY.fullmatch(path)):
+            yield path
