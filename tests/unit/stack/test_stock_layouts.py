@@ -236,3 +236,16 @@ def test_an_auth_query_whose_function_no_file_defines_is_refused(prod):
     with pytest.raises(ConfigError, match=r"auth_query calls pooler\.lookup"):
         read(prod)
     read(prod, {"etc/first-boot.sh": "#!/bin/sh\npsql -c 'CREATE FUNCTION pooler.lookup(text) ...'\n"})
+
+
+@pytest.mark.parametrize(("keys", "is_decisive"), [("/members/*", False), ("/leader", True)])
+def test_confd_is_left_out_if_it_only_lists_checked_servers(prod, keys, is_decisive):
+    files = {
+        PRESET: "enable confd.service\n",
+        "etc/systemd/system/confd.service": "[Service]\nExecStart=/usr/local/bin/confd\n",
+        "etc/confd/conf.d/haproxy.toml": 'dest = "/etc/haproxy/haproxy.cfg"\n',
+        "etc/confd/templates/a.tmpl": '{{range gets "KEYS"}} server {{base .Key}} check\n{{end}}\n'.replace(
+            "KEYS", keys
+        ),
+    }
+    assert bool(described(read(prod, files).differences)) is is_decisive

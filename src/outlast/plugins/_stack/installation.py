@@ -176,9 +176,8 @@ class Installation:
             raise ClusterError(f"{file}: {error}") from error
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
-            raise ClusterError(
-                f"{file} failed on {host.name}:{self._logs.quoted(done.stdout + done.stderr)}{self._logs.errors([host])}"
-            )
+            output = self._logs.quoted(done.stdout + done.stderr)
+            raise ClusterError(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
 
     async def _create_stanza(self, host: StackHost) -> None:
         """A cluster runs without its archive, so a failure is only reported."""

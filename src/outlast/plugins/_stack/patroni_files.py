@@ -15,7 +15,7 @@ from outlast.plugins._stack.services import HostService, list_units, running, se
 from outlast.sdk import UnavailableError
 
 CONFIG_FILES: Final = "/etc/outlast/config-files"
-"""Holds the user's files of ``config_dir`` until pg_createcluster has created it."""
+"""Holds the user's files of ``config_dir`` that Patroni's bootstrap would change or refuse, until it is over."""
 _CREATED: Final = (
     "postgresql.base.conf",
     "pg_hba.conf",
@@ -39,6 +39,8 @@ def hold_back(stack: Stack) -> None:
             host.supply(f"{directory}/.keep", "")
         if "pg_createcluster" in statements(host):
             _set_configuration_aside(host, config_directory(patroni))
+        elif rules := host.files.get(f"{config_directory(patroni)}/pg_hba.conf"):
+            host.files[f"{CONFIG_FILES}/pg_hba.conf"] = rules  # to undo what bootstrap.pg_hba appends
 
 
 def config_directory(patroni: HostService) -> str:

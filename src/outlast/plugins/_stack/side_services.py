@@ -9,6 +9,7 @@ from typing import Final
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._stack.guest.units import UNIT_DIRECTORIES, enabled_units
 from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.programs import locate
 from outlast.plugins._stack.services import services_at_boot, with_units
 from outlast.plugins._stack.used_files import files_named
 
@@ -46,6 +47,10 @@ def leave_out_side_services(stack: Stack) -> None:
                 _replace_unit(host, name)
                 lab = "the lab does not run it, because a failover does not depend on it"
                 stack.differ(host.name, f"{name}.service", lab, decisive=False)
+        if "confd" in names and _only_lists_servers(host):
+            _replace_unit(host, "confd")
+            lab = "the lab lacks it, so HAProxy keeps its list of servers and relies on its health checks"
+            stack.differ(host.name, "confd rewrites haproxy.cfg", lab, decisive=False)
         for path in filter(_JOB.fullmatch, host.files):
             stack.differ(
                 host.source(path).file,
@@ -53,6 +58,22 @@ def leave_out_side_services(stack: Stack) -> None:
                 "the lab starts only services",
                 decisive=not _is_routine(host, path),
             )
+
+
+def _only_lists_servers(host: StackHost) -> bool:
+    """Return whether the lab lacks confd, and confd only keeps Patroni's members in a checked HAProxy backend."""
+    resources = "\n".join(map(host.text, host.matching("/etc/confd/conf.d/*.toml")))
+    targets = set(re.findall(r"""(?m)^\s*dest\s*=\s*["'](.+?)["']""", resources))
+    templates = code_of("\n".join(map(host.text, host.matching("/etc/confd/templates/*"))))
+    generated = [line for line in templates.splitlines() if "{{" in line and line.strip() != "{{end}}"]
+    return (
+        not locate("confd")
+        and not host.matching("*bin/confd")
+        and len(targets) == 1
+        and all(path.endswith("/haproxy.cfg") and path in host.files for path in targets)
+        and bool(generated)
+        and all(re.search(r'range gets "/members/\*".* server .* check\b', line) for line in generated)
+    )
 
 
 def _unit_files(host: StackHost, name: str) -> list[str]:
