@@ -72,6 +72,8 @@ def test_a_program_that_does_not_start_is_quoted_with_its_host_and_file(tmp_path
     done = outlast("up", str(tmp_path / "prod"), "--name", "broken-as-written")
     assert done.code == 1 and f"pgbouncer failed on db2 with {broken}" in done.err, done
     assert 'invalid value "transactions" for parameter pool_mode' in done.err
+    logs = Path(done.err.partition("the hosts' logs are in ")[2].split()[0])
+    assert "pool_mode" in (logs / "db2-pgbouncer.log").read_text()
     assert "broken-as-written" not in outlast("ls", "labs").out
 
 

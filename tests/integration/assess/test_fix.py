@@ -91,6 +91,9 @@ async def test_an_outage_that_never_ended_is_a_lower_bound_that_no_rto_accepts(a
 
 async def test_a_cluster_that_does_not_start_is_reported_in_its_own_words(assess):
     error = {"kind": "cluster", "message": "Patroni cannot clone db3:\n    no such method: base_backup"}
+    error["hint"] = "the hosts' logs are in /logs"
     result = await assess(ScriptedLabs(lambda *_: RunEnd(3, {"error": error})))
     assert result.verdict == "unknown"
     assert "does not start. Patroni cannot clone db3: no such method: base_backup" in summary(result)
+    assert "logs are in /logs" in summary(result)
+    assert result.not_tested[0].reason.endswith("db3: no such method: base_backup")
