@@ -110,12 +110,21 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
     await lab.preload([firmware.__name__, guest_client.__name__])
 
 
-async def _make_shared(lab: Lab, stack: Stack) -> dict[str, str]:
+async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
     """Return the source of each directory that the hosts share."""
     sources = {path: lab.folder / f"shared-{number}" for number, path in enumerate(shared_directories(stack))}
     for source in sources.values():
         await _make_disk(lab, source)
-    return {path: str(source) for path, source in sources.items()}
+    return sources
+
+
+async def _share(lab: Lab, host: Host, sources: dict[str, Path]) -> dict[str, str]:
+    """Mount the shared directories in a host's directory, which may be all that it sees of the lab's."""
+    places = {path: host.folder / source.name for path, source in sources.items()}
+    for path, place in places.items():
+        place.mkdir()
+        await _run(lab, ["mount", "--bind", str(sources[path]), str(place)])
+    return {path: str(place) for path, place in places.items()}
 
 
 async def _make_disk(lab: Lab, place: Path) -> None:
@@ -131,7 +140,7 @@ async def _make_host(
     stack: Stack,
     postgres: PostgresInstall,
     routes: list[str],
-    shared: dict[str, str],
+    shared: dict[str, Path],
 ) -> None:
     made = await lab.add_host(host.name, host.address, power=False)
     root, data = made.folder / firmware.ROOT, host_facts(host)["data"]
@@ -153,7 +162,7 @@ async def _make_host(
         layers=list(map(str, programs.layers())),
         visible=visible,
         own=["/usr/lib/systemd/system", *([data] if data.startswith("/usr/") else [])],
-        shared=shared,
+        shared=await _share(lab, made, shared),
         device=host.device,
         network=_network(host.device, host.addresses, routes),
         outside=str(Path("/proc/self/ns/net").readlink()),
