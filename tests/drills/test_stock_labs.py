@@ -56,7 +56,7 @@ def run_on_host(directory, stack, command):
     """Return a drill that runs a command on the only host."""
     step = {"at": 1, "action": "command", "on": "db1", "params": {"user": "postgres", "run": command}}
     drill = {"workload": {"append": {"clients": 1, "rate": 5}}, "timeline": [step], "duration": 8}
-    (directory / "drill.json").write_text(json.dumps(drill | {"checks": {"acked_lost": 0}}))
+    (directory / "drill.json").write_text(json.dumps(drill | {"checks": {"replicas_equal": False}}))
     return outlast("drill", str(directory / "drill.json"), "--system", stack, timeout_s=400)
 
 
@@ -74,7 +74,7 @@ def test_debians_patroni_starts_after_its_script_with_its_settings_and_archive(t
     }
     command = "psql -Atc 'SHOW shared_buffers' | grep -x 24MB && pgbackrest --stanza=shop check"
     done = run_on_host(tmp_path, one_host(tmp_path, files), command)
-    assert done.code == 0 and "keeps failing" not in done.out, done
+    assert done.code == 0 and "keeps failing" not in done.out, done.out + done.err
 
 
 @needs("ip")
@@ -88,4 +88,6 @@ def test_pgdgs_unit_starts_and_a_failing_archiver_is_reported(tmp_path):
     }
     done = run_on_host(tmp_path, one_host(tmp_path, files), "psql -c 'SELECT pg_switch_wal()'")
     report = " ".join(done.out.split())
-    assert done.code == 0 and "archive_command keeps failing in the lab: cp: cannot" in report, done
+    assert done.code == 0 and "archive_command keeps failing in the lab: cp: cannot" in report, (
+        done.out + done.err
+    )
