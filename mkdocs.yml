@@ -34,6 +34,7 @@ nav:
       - guides/your-files.md
       - guides/loose-files.md
       - guides/collect.md
+      - guides/versions.md
       - guides/import-and-export.md
   - Your application:
       - guides/test-your-application.md

@@ -53,6 +53,19 @@ def test_patroni_fails_over_behind_a_virtual_address(tmp_path):
 
 
 @pytest.mark.slow
+@needs("haproxy", "pgbouncer", "keepalived", "ip")
+def test_each_host_runs_its_own_version_of_patroni(tmp_path, monkeypatch):
+    monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setenv("OUTLAST_FETCH", "yes")
+    stack = shutil.copytree(EXAMPLE, tmp_path / "prod")
+    (stack / "versions.txt").write_text("db1 patroni: patroni 2.1.7\ndb2 patroni: patroni 3.0.2\n")
+    with (stack / "db3/etc/systemd/system/patroni.service").open("a") as unit:
+        unit.write("[Service]\nType=notify\n")
+    done = power_off(tmp_path, stack)
+    assert done.json["versions"]["Patroni"].startswith("2.1.7, 3.0.2, 4.")
+
+
+@pytest.mark.slow
 @needs("pgpool", "pgbouncer", "repmgr", "sshd", "ping", "arping")
 @pytest.mark.parametrize(("stack", "role"), [("repmgr-ssh", "repmgr"), ("pgpool-ssh", "repl")])
 def test_the_users_scripts_fail_over_and_a_runbook_brings_the_node_back(tmp_path, stack, role):

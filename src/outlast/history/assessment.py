@@ -190,6 +190,8 @@ class Assessment:
         recommendation: One change that addresses all findings. ``patch_file`` holds its diffs, and
             ``tested_with_fix`` holds the results of its runs.
         review: The results of reviewing the user's files, which needs no lab.
+        versions: The version of each program that ran.
+        unobserved: What the labs had to assume about the user's hosts.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -212,3 +214,5 @@ class Assessment:
     review: tuple[ReviewItem, ...] = ()
     tested_with_fix: tuple[TestedFailure, ...] = ()
     patch_file: str = ""
+    versions: Mapping[str, str] = field(default_factory=dict)
+    unobserved: str = ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference, described
@@ -63,3 +63,8 @@ def run_entries(
         for one in from_defaults or ()
     ]
     return None if from_defaults is None and not entries else entries
+
+
+def lab_differences_in(entries: Iterable[Mapping[str, JSON]]) -> tuple[LabDifference, ...]:
+    """Return the differences from the user's files among those that ``run_entries`` gave."""
+    return tuple(LabDifference.from_document(entry) for entry in entries if entry["program"] == "import")

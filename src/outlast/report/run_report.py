@@ -33,6 +33,7 @@ from outlast.history.wording import rounded_seconds
 from outlast.report._connections import ConnectionCounts
 from outlast.report._lab_differences import run_entries
 from outlast.report._program import ProgramReport
+from outlast.report._versions import program_versions, unobserved_in
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.load_end import LoadEnd
@@ -220,6 +221,10 @@ class RunReport:
     acked_lost_direct: Number | None = None
     """The part of ``acked_lost`` that was written by clients pinned to a node."""
     program: ProgramReport | None = None
+    versions: Mapping[str, str] = field(default_factory=dict)
+    """The version of each program that ran."""
+    unobserved: str = ""
+    """What the lab had to assume about the user's hosts."""
 
     @property
     def downtime_s(self) -> Number | None:
@@ -263,7 +268,8 @@ class RunReport:
         """Return the document that ``outlast drill --json`` prints."""
         document = document_of(
             self,
-            "drill title system profile sync verdict *postgresql seed replay store started duration_s "
+            "drill title system profile sync verdict *postgresql versions unobserved "
+            "seed replay store started duration_s "
             "load_s load_end ops acked acked_writes acked_lost acked_lost_route acked_lost_direct "
             "outage_s connect_outage_s connections outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
@@ -332,6 +338,8 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         logs=stored_logs(notes),
         picture=picture(history, has_leader=_has_leader(document)),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
+        versions=program_versions(document.versions),
+        unobserved=unobserved_in(document.cluster),
         load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,
         load_end=LoadEnd.stored(notes),
         operator=OperatorReport.of(history, document),

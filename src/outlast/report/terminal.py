@@ -18,6 +18,7 @@ from outlast.checkers.base import Verdict
 from outlast.history.wording import plural
 from outlast.report._lab_differences import add_differences
 from outlast.report._suggestions import Suggestion, suggestions_for
+from outlast.report._versions import unobserved_line, versions_line
 from outlast.report.lines import VERDICT_STYLES, Lines, Span
 from outlast.report.run_details import add_check, add_details, fault_line, limit_text, operator_lines
 from outlast.report.run_report import RunReport
@@ -148,6 +149,8 @@ def _overview(out: Lines, run: RunReport, summary: RunSummary, *more: Span) -> N
         *((f"| {line}", "dim") for line in quoted.splitlines()),
         (f"{run.drill} on {run.system}" + (f" ({settings})" if settings else ""), ""),
         *more,
+        (versions_line(run.versions), "dim"),
+        (unobserved_line(run.unobserved), "yellow"),
         (run.postgresql.warning or "", "bold yellow"),
         (run.fast_forward_note, "bold yellow"),
         (_accepted_note(run), "bold yellow"),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins._deployment.commands import Invocation, invocations
+from outlast.plugins._deployment.commands import ProgramCall, invocations
 from outlast.plugins._deployment.facts.sudo import sudo_problem
 
 LISTING = """Matching Defaults entries for postgres on db1:
@@ -26,7 +26,7 @@ User postgres may run the following commands on db1:
     ],
 )
 def test_a_command_is_split_into_its_programs(command, expected):
-    assert list(invocations(command)) == [Invocation(*one) for one in expected]
+    assert list(invocations(command)) == [ProgramCall(*one) for one in expected]
 
 
 @pytest.mark.parametrize(

@@ -44,7 +44,7 @@ class Kept:
 @click.option(
     "--cache",
     is_flag=True,
-    help="Remove the cache. If no lab is running, this includes downloaded PostgreSQL versions.",
+    help="Remove the cache. If no lab is running, this includes downloaded programs.",
 )
 @click.option(
     "--older-than",
@@ -125,7 +125,7 @@ def _is_ended_assessment(folder: Path) -> bool:
 
 def _is_idle(entry: Path) -> bool:
     """Return whether no lab can be running a program from this entry of the cache."""
-    return entry != fetched_folder() or not lookup.labs()
+    return entry.name not in (fetched_folder().name, "patroni", "programs") or not lookup.labs()
 
 
 def _size_bytes(entry: Path) -> int:

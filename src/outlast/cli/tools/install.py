@@ -10,13 +10,16 @@ from outlast.cli.console import Reporter
 from outlast.cli.options import json_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.plugins._stack.packages import PACKAGES, install_program, program_folder
+from outlast.plugins._stack.versions.patroni_fetch import fetch_patroni, patroni_folder
 from outlast.plugins.postgres.builds.fetch import fetch, fetched
 from outlast.plugins.postgres.builds.install import find
 
 
 @click.command()
 @click.argument(
-    "program", type=click.Choice(["postgresql", *PACKAGES], case_sensitive=False), metavar="PROGRAM"
+    "program",
+    type=click.Choice(["postgresql", "patroni", *PACKAGES], case_sensitive=False),
+    metavar="PROGRAM",
 )
 @click.argument("version", required=False)
 @json_option
@@ -26,14 +29,18 @@ async def install(program: str, version: str | None, as_json: bool) -> None:
 
     postgresql comes from conda-forge, with OpenSSL and contrib. It requires a VERSION, such as 17 or 17.4.
 
-    The other programs are for clusters that run your own files, and take no VERSION. consul comes from conda-forge.
-    These come from the machine's apt sources: arping, curl, haproxy, iproute2, keepalived, openssh, pgbackrest,
-    pgbouncer, pgpool, ping, psmisc, repmgr, rsync, vip-manager and zookeeper.
+    The other programs are for clusters that run your own files. patroni comes from PyPI, and requires a VERSION such
+    as 3.0.2. The rest take no VERSION. consul comes from conda-forge. These come from the machine's apt sources:
+    arping, curl, haproxy, iproute2, keepalived, openssh, pgbackrest, pgbouncer, pgpool, ping, psmisc, repmgr, rsync,
+    vip-manager and zookeeper.
     """
     if program in PACKAGES:
         if version is not None:
-            raise click.UsageError(f"{program} takes no VERSION: only postgresql does")
+            raise click.UsageError(f"{program} takes no VERSION: only postgresql and patroni do")
         await _install_other(program, as_json)
+        return
+    if program == "patroni":
+        await _install_patroni(version, as_json)
         return
     if version is None:
         raise click.UsageError("postgresql requires a VERSION, such as 17 or 17.4")
@@ -61,6 +68,19 @@ async def install(program: str, version: str | None, as_json: bool) -> None:
             "or a required library or extension"
         )
         say(f"to use this build instead, pass: --bin postgres={build.bin_dir}")
+
+
+async def _install_patroni(version: str | None, as_json: bool) -> None:
+    if version is None:
+        raise click.UsageError("patroni requires a VERSION, such as 3.0.2")
+    with Reporter("install") as progress:
+        is_new = await fetch_patroni(version, progress)
+    folder = patroni_folder(version)
+    if as_json:
+        print_json({"program": "patroni", "version": version, "directory": str(folder), "fetched": is_new})
+    else:
+        say(f"Patroni {version} is {'now' if is_new else 'already'} installed in {folder}")
+        say("it runs on each host for which versions.txt lists this version")
 
 
 async def _install_other(program: str, as_json: bool) -> None:

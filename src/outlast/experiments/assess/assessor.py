@@ -48,6 +48,7 @@ from outlast.history.assessment import (
 )
 from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
+from outlast.report._versions import merged_versions, unobserved_in
 from outlast.systems.assessment import _REVIEW_KEY, FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
@@ -364,7 +365,9 @@ class Assessor:
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec
-        differs = any(one.decisive for one in spec.differences) and not spec.accept_differences
+        runs = [run for case in cases for run in case.first.outcomes]
+        differences = result.differences_of(spec.differences, runs)
+        differs = any(one.decisive for one in differences) and not spec.accept_differences
         verdict = result.verdict_of(
             cases, is_partial=ended == "interrupted" or self._lacks_failure or differs
         )
@@ -393,7 +396,9 @@ class Assessor:
             ended=ended,
             started=self._started,
             duration_s=round(self._elapsed_s, 1),
-            differences=spec.differences,
+            differences=differences,
+            versions=merged_versions(run.versions for run in runs),
+            unobserved=unobserved_in(spec.sections),
             differences_accepted=spec.accept_differences,
         )
 

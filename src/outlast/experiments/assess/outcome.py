@@ -14,9 +14,10 @@ from outlast.checkers.durability.split_brain import _split_brain_clause
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.timeline import Document, timeline_of
 from outlast.experiments.campaigns.outcome import REFUSED, RunEnd
-from outlast.history._lab_differences import FAILING_ARCHIVER
+from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
 from outlast.history.assessment import FindingKind, TimelineEvent
 from outlast.report._connections import downtime_s, is_about_connections
+from outlast.report._lab_differences import lab_differences_in
 
 DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
 """Findings that no overload and no spoiled fault can excuse."""
@@ -61,6 +62,7 @@ class RunOutcome:
         recovered_unaided: Whether the longest outage ended before any fault was healed.
         error: The whole message and hint of a run that ended without a report. It quotes the programs' logs.
         archiver_error: Why archive_command kept failing in the lab, or "".
+        differences: How its lab differed from the user's files. Some depend on the machine that ran it.
     """
 
     seed: int
@@ -83,6 +85,8 @@ class RunOutcome:
     outage_ended: bool = True
     error: str = ""
     archiver_error: str = ""
+    versions: Mapping[str, str] = field(default_factory=dict)
+    differences: tuple[LabDifference, ...] = ()
 
     @property
     def is_evidence(self) -> bool:
@@ -153,6 +157,8 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
             "",
         ),
         outage_ended=all(gap.get("ended", True) for gap in _outages(report)),
+        versions=report.get("versions", {}),
+        differences=lab_differences_in(report.get("differences") or ()),
     )
 
 

@@ -19,7 +19,7 @@ from outlast.experiments.assess.cases import (
     settings_text,
 )
 from outlast.experiments.assess.outcome import RunOutcome
-from outlast.history._lab_differences import FAILING_ARCHIVER
+from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
 from outlast.systems.assessment import _REVIEW_KEY
 from outlast.systems.registry import system
@@ -339,3 +339,10 @@ def _remaining(findings: Sequence[Confirmed]) -> Iterator[str]:
     for one in {one.kind: one for one in reversed(findings)}.values():
         yield f"It still fails ({one.case.experiment.title}): {one.worst.found[one.kind].summary}"
         yield from filter(None, [_advice_for(one)])
+
+
+def differences_of(known: Sequence[LabDifference], runs: Sequence[RunOutcome]) -> tuple[LabDifference, ...]:
+    """Return the cluster's differences, and those that only its labs could find, such as another version."""
+    texts = {(one.yours, one.lab) for one in known}
+    found = (one for run in runs for one in run.differences if (one.yours, one.lab) not in texts)
+    return (*known, *dict.fromkeys(found))

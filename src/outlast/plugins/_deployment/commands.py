@@ -32,7 +32,7 @@ class CommandLine(NamedTuple):
     text: str
 
 
-class Invocation(NamedTuple):
+class ProgramCall(NamedTuple):
     """A program that a command names literally.
 
     Attributes:
@@ -72,7 +72,7 @@ def command_lines(text: str) -> Iterator[CommandLine]:
                 yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
 
 
-def invocations(command: str) -> Iterator[Invocation]:
+def invocations(command: str) -> Iterator[ProgramCall]:
     """Yield the programs that a shell command names literally."""
     lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
@@ -85,7 +85,7 @@ def invocations(command: str) -> Iterator[Invocation]:
             yield from _invoked(list(group))
 
 
-def _invoked(words: list[str]) -> Iterator[Invocation]:
+def _invoked(words: list[str]) -> Iterator[ProgramCall]:
     sudo_user, is_wrapped = "", False
     for index, (before, word) in enumerate(zip(["", *words], words, strict=False)):
         if before == "-c" and " " in word:
@@ -101,5 +101,5 @@ def _invoked(words: list[str]) -> Iterator[Invocation]:
         else:
             if re.fullmatch(r"/[\w./+-]+|[A-Za-z][\w.+-]*", word) and not _BUILTINS.fullmatch(word):
                 arguments = takewhile(lambda one: not re.fullmatch(r"[<>&)]+", one), words[index + 1 :])
-                yield Invocation(word, tuple(arguments), sudo_user, is_wrapped)
+                yield ProgramCall(word, tuple(arguments), sudo_user, is_wrapped)
             return

@@ -16,7 +16,7 @@ from outlast.plugins._stack.directory import has_hosts
 from outlast.plugins._stack.loose import holds_own_files
 from outlast.plugins._stack.reader import read_stack
 from outlast.plugins._stack.review import review_files
-from outlast.plugins._stack.section import SETTABLE, SYSTEM, facts_of
+from outlast.plugins._stack.section import OWN_BUILDS, SETTABLE, SYSTEM, facts_of
 from outlast.plugins._stack.subject import AssessedCluster, read_subject
 from outlast.plugins._stack.translation import changes_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
@@ -85,9 +85,11 @@ def _translation_reason(sources: Sequence[str], options: ImportOptions, format_:
         "--cluster": options.cluster,
         "--format": format_,
     }
-    keys = (parse_override(text).path[0] for text in options.settings)
+    paths = [parse_override(text).path for text in options.settings]
     named = [name for name, value in stated.items() if value]
-    named += [f"the setting {key}" for key in keys if key not in (*SETTABLE, "stack")]
+    named += [f"the setting {key}" for key, *_ in paths if key not in (*SETTABLE, "stack")]
+    builds = (path[1] for path in paths if path[0] == "bin" and path[1:])
+    named += [f"--bin {name}" for name in builds if name not in OWN_BUILDS]
     if named:
         return f"{named[0]} applies only to a translation"
     try:

@@ -10,7 +10,8 @@ from typing import Final
 
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
 from outlast.plugins._deployment.facts.model import FACTS_FILE, load_facts
-from outlast.plugins._stack.model import CLIENT, LIVE_SETTINGS, HostFile, Stack, StackHost
+from outlast.plugins._stack.model import CLIENT, LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack, StackHost
+from outlast.plugins._stack.versions.listing import read_versions
 from outlast.plugins.postgres.importers._other_files import _is_outlasts, format_of, is_document
 from outlast.sdk import At, ConfigError, Source
 
@@ -48,13 +49,15 @@ def read_directory(path: str) -> Stack:
             )
     if (root / LIVE_SETTINGS).exists():
         stack.live_settings = read_file(stack, root / LIVE_SETTINGS, root)
+    if (root / VERSIONS_FILE).exists() and (versions := read_file(stack, root / VERSIONS_FILE, root)):
+        read_versions(stack, versions)
     if (root / FACTS_FILE).exists() and (facts := read_file(stack, root / FACTS_FILE, root)):
         stack.observed = load_facts(facts.text, facts.origin)
         names = {host.name for host in stack.hosts}
         stack.observed.hosts = [one for one in stack.observed.hosts if one.name in names]
     for stray in sorted(root.iterdir()):
         is_candidate = (
-            stray.name not in ("hosts", LIVE_SETTINGS, FACTS_FILE)
+            stray.name not in ("hosts", LIVE_SETTINGS, FACTS_FILE, VERSIONS_FILE)
             and _is_inside(stray, root)
             and stray.is_file()
         )

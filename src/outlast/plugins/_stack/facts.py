@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from outlast.plugins._deployment.patroni_releases import QUORUM_MODE
+from outlast.plugins._deployment.releases import version_key
 from outlast.plugins._deployment.settings import dig, with_variables
 from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins._stack.section import HostFacts
@@ -135,16 +137,27 @@ def logins(stack: Stack) -> dict[str, tuple[str, str]]:
 
 
 def version_of(stack: Stack) -> int | None:
-    """Return the major version of PostgreSQL in the paths that the files name."""
-    text = "\n".join(statements(one.host) for one in running(stack, "patroni", "postgres")[:1])
-    found = re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text)
-    return int(found[1]) if found else None
+    """Return the major version of PostgreSQL in the paths that the files name, or else in ``versions.txt``."""
+    for host in (one.host for one in running(stack, "patroni", "postgres")[:1]):
+        text = statements(host)
+        if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
+            return int(found[1])
+        if stated := host.versions.get("postgres"):
+            return version_key(stated)[0]
+    return None
 
 
-def sync_of(stack: Stack) -> str:
-    """Return the synchronous mode, as a cluster file names it."""
+def sync_of(stack: Stack, patroni: str | None = None) -> str:
+    """Return the synchronous mode, as a cluster file names it.
+
+    Args:
+        patroni: The version that reads the files. The default is that of the user's first node.
+    """
     dynamic = dynamic_settings(stack)
-    if str(dynamic.get("synchronous_mode")).lower() == "quorum":
+    version = patroni or next((one.host.versions.get("patroni") for one in running(stack, "patroni")), None)
+    if QUORUM_MODE.is_set_by(dynamic.get("synchronous_mode")) and (
+        not version or QUORUM_MODE.is_known_to(version)
+    ):
         return "quorum"
     if is_on(dynamic.get("synchronous_mode")):
         return "strict" if is_on(dynamic.get("synchronous_mode_strict")) else "on"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 from typing import Final
@@ -22,7 +22,7 @@ from outlast.plugins._stack.guest import client as guest_client
 from outlast.plugins._stack.guest import firmware, store
 from outlast.plugins._stack.guest.seal import SealPlan
 from outlast.plugins._stack.model import Stack, StackHost
-from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins._stack.versions.postgres_features import socket_links
 from outlast.sdk import ConfigError, Host, HostError, Lab, Program, wait_for
 from outlast.workloads.config import CLIENT_HOST
 
@@ -67,7 +67,7 @@ async def wait_for_init(lab: Lab, name: str) -> None:
     await wait_for(unready, TIMEOUT_S, f"{name} to boot")
 
 
-async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
+async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostPrograms]) -> None:
     """Create a stack's hosts, powered off, and the clients' host. It adds the lab's files to the stack."""
     virtual = list(virtual_addresses(stack))
     taken = {
@@ -100,7 +100,7 @@ async def make_hosts(lab: Lab, stack: Stack, postgres: PostgresInstall) -> None:
     for host in stack.hosts:
         if authority:
             roots.supply_certificates(host, stack, authority)
-        await _make_host(lab, host, stack, postgres, routes, shared)
+        await _make_host(lab, host, stack, builds[host.name], routes, shared)
         if authority:
             await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
@@ -138,7 +138,7 @@ async def _make_host(
     lab: Lab,
     host: StackHost,
     stack: Stack,
-    postgres: PostgresInstall,
+    builds: programs.HostPrograms,
     routes: list[str],
     shared: dict[str, Path],
 ) -> None:
@@ -147,12 +147,12 @@ async def _make_host(
     await _make_disk(lab, root)
     root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
     own = StackHost(host.name, host.addresses, host.device, dict(host.files))
-    roots.supply_system(own, stack)
+    roots.supply_system(own, stack, socket_links(stack, host, builds.postgres))
     if roots.is_supplied_etcd(
         host
     ):  # with more threads, Go spends half of an idle member's CPU time on spinning
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", "[Service]\nEnvironment=GOMAXPROCS=1\n")
-    links, visible = programs.supply_programs(own, postgres), programs.visible_paths(postgres)
+    links, visible = programs.supply_programs(own, builds), programs.visible_paths(builds)
     if made.clock:  # not through variables, which pg_ctlcluster clears
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE
@@ -187,10 +187,7 @@ async def _ip(where: Lab | Host, commands: Sequence[str]) -> None:
 
 
 async def _run(where: Lab | Host, argv: Sequence[str], stdin: str = "") -> None:
-    libraries = ":".join(
-        str(path) for layer in programs.layers()[:-1] for path in layer.glob("lib/*-linux-*")
-    )
-    program = Program(Path(argv[0]).name, argv, "setup.log", {"LD_LIBRARY_PATH": libraries})
+    program = Program(Path(argv[0]).name, argv, "setup.log", {"LD_LIBRARY_PATH": programs.library_path()})
     done = await where.run(program, timeout_s=TIMEOUT_S, stdin=stdin.encode())
     if done.code:
         raise HostError(f"{program.name} failed on {where.name}: {done.stderr.strip()}")

@@ -23,9 +23,9 @@ from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHos
 from outlast.plugins._stack.observed_roles import add_observed_roles
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
-from outlast.plugins._stack.programs import INSTALLING
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins._stack.start_logs import StartLogs
+from outlast.plugins._stack.versions.patroni_builds import INSTALLING
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.sdk import ClusterError, Program, Progress, StalledError, scaled, wait_for
 from outlast.systems._kept_probes import keeping_probes
@@ -310,7 +310,7 @@ class Installation:
     async def _unrecorded_sync(self) -> str:
         """Patroni promotes only a standby that the DCS names, which may be one loop after PostgreSQL does."""
         mode = dynamic_settings(self._stack).get("synchronous_mode")
-        if len(self._nodes) == 1 or not (is_on(mode) or mode == "quorum"):
+        if len(self._nodes) == 1 or not (is_on(mode) or mode == self._cluster.spec.sync == "quorum"):
             return ""
         log = self._logs.text(self._nodes[0], "patroni")
         if re.search(r"Synchronous standby status assigned to \[?'?\w", log):

@@ -33,7 +33,11 @@ _known: dict[str, tuple[KnownStack, dict[str, object]]] = {}
 def remember(known: KnownStack, *, watches_files: bool = True) -> None:
     """Keep a copy of a stack until one of its files changes."""
     stack, section = known.stack, known.document["stack"]
-    files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
+    files = [
+        stack.live_settings,
+        stack.versions_file,
+        *(file for host in stack.hosts for file in host.files.values()),
+    ]
     paths = [*section["files"], *(file.origin for file in files if file and file.origin)]
     paths += [str(Path(stack.origin, FACTS_FILE))] if stack.observed else []
     stamps = {path: _stamp(path) for path in paths if watches_files}

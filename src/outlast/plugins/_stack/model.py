@@ -20,6 +20,8 @@ DATA_FILES: Final = "/etc/outlast/data-files"
 """Holds the user's files of Patroni's data directory until Patroni has created it."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
+VERSIONS_FILE: Final = "versions.txt"
+"""Beside the ``hosts`` file: the version of each program on each host."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 
 
@@ -45,12 +47,19 @@ class HostFile:
 
 @dataclass(slots=True)
 class StackHost:
-    """A host. addresses: the first is its main one, and all are on ``device``. files: by absolute path."""
+    """A host.
+
+    Attributes:
+        addresses: The first is its main one, and all are on ``device``.
+        files: By absolute path.
+        versions: Those that the user's host runs, by program.
+    """
 
     name: str
     addresses: list[IPv4Interface]
     device: str = "eth0"
     files: dict[str, HostFile] = field(default_factory=dict)
+    versions: dict[str, str] = field(default_factory=dict)
 
     @property
     def address(self) -> str:
@@ -85,6 +94,7 @@ class Stack:
         names: The address of every name that resolves in the lab, besides the hosts' own.
         client: The address of the workload's host; None for a free one beside the first host.
         live_settings: See ``LIVE_SETTINGS``.
+        versions_file: See ``VERSIONS_FILE``.
         observed: What ``collect`` saw on the running hosts.
         differences: What was supplied, and what the lab cannot run.
         gaps: Those differences that may make the cluster fail in the lab alone.
@@ -95,6 +105,7 @@ class Stack:
     names: dict[str, str] = field(default_factory=dict)
     client: IPv4Interface | None = None
     live_settings: HostFile | None = None
+    versions_file: HostFile | None = None
     observed: ClusterFacts | None = None
     differences: list[LabDifference] = field(default_factory=list)
     gaps: list[LabDifference] = field(default_factory=list)
@@ -114,6 +125,6 @@ class Stack:
     def digest(self) -> str:
         """Return a short hash of the user's files."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
-        files += filter(None, [self.live_settings])
+        files += filter(None, [self.live_settings, self.versions_file])
         contents = [*(file.content for file in files), *filter(None, [self.observed])]
         return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]

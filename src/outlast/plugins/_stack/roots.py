@@ -86,8 +86,8 @@ def postgres_home(host: StackHost) -> str:
     return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
 
 
-def supply_system(host: StackHost, stack: Stack) -> None:
-    """Give a host its users, names, sshd and directories."""
+def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> None:
+    """Give a host its users, names, sshd and directories, and the links to make at each boot."""
     text, facts = statements(host), host_facts(host)
     named = {
         "".join(groups)
@@ -136,7 +136,11 @@ def supply_system(host: StackHost, stack: Stack) -> None:
     ]
     host.supply(
         SETTINGS,
-        json.dumps(InitSettings(directories=wanted, logs=list(dict.fromkeys(logs)), port=facts["port"])),
+        json.dumps(
+            InitSettings(
+                directories=wanted, links=dict(links), logs=list(dict.fromkeys(logs)), port=facts["port"]
+            )
+        ),
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, TypedDict, cast
+from typing import Final, NotRequired, TypedDict, cast
 
 from pydantic import JsonValue
 
@@ -14,9 +14,11 @@ SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
 SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
-    *("ports", "ports_if_free", "clocks", "differences", "accept_differences"),
+    *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences"),
 )
 """The keys of a cluster file that the user's files do not decide."""
+OWN_BUILDS: Final = ("postgres", "patroni", "etcd")
+"""The programs that ``--bin`` can replace."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
 STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
     "stack",
@@ -46,6 +48,7 @@ class StackFacts(TypedDict):
         patch: A diff for some of the files, which the lab's copies get. It holds an assessment's fix.
         gap: The first thing that the files need and the lab lacks, or "".
         unobserved: What the lab had to assume about the user's hosts, or "".
+        versions: Those of the lab's programs. They are added when the lab is made.
         manager: The system whose log rules apply.
         entry: A connection string without a user or a database.
         names: The address of each name.
@@ -59,6 +62,7 @@ class StackFacts(TypedDict):
     gap: str
     digest: str
     unobserved: str
+    versions: NotRequired[dict[str, str]]
     manager: str
     entry: str
     superuser: str

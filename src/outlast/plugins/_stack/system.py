@@ -18,7 +18,7 @@ from outlast.history._lab_differences import LabDifference
 from outlast.history._review import ReviewItem
 from outlast.plugins._stack import entry, hosts, programs, roots
 from outlast.plugins._stack.cluster import StackCluster, SwitchableStack
-from outlast.plugins._stack.facts import logins, version_of
+from outlast.plugins._stack.facts import logins, sync_of, version_of
 from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
@@ -27,9 +27,12 @@ from outlast.plugins._stack.model import HostFile, Stack
 from outlast.plugins._stack.passwords import fill_passwords
 from outlast.plugins._stack.patroni_files import require_debian_tools
 from outlast.plugins._stack.reader import known_stack, stack_of
-from outlast.plugins._stack.section import SETTABLE, STACK, SYSTEM, facts_of
+from outlast.plugins._stack.section import OWN_BUILDS, SETTABLE, STACK, SYSTEM, facts_of
 from outlast.plugins._stack.services import services_of
 from outlast.plugins._stack.translation import model_of, with_fix
+from outlast.plugins._stack.versions.choice import LabPrograms, provide_patroni
+from outlast.plugins._stack.versions.patroni_changes import is_usable
+from outlast.plugins._stack.versions.postgres_features import provide_features, require_features
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres._own_data.load import load_data
 from outlast.plugins.postgres.builds._clients import lab_build
@@ -56,6 +59,7 @@ from outlast.sdk import (
 from outlast.systems import credentials
 from outlast.systems._sealed_hosts import ENTRY_PORT
 from outlast.systems.assessment import _REVIEW_KEY
+from outlast.systems.builds import own_program
 from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
 
@@ -70,6 +74,7 @@ class AsWrittenSystem(System[StackCluster]):
     _extra_start_s = 10.0
     cluster_type = SwitchableStack
     workload = "append"
+    other_builds = OWN_BUILDS
     fails_over_slowly = True
     parent_processes: Mapping[str, str] = {"postmaster": "postgres"}
     reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
@@ -86,9 +91,20 @@ class AsWrittenSystem(System[StackCluster]):
         own = dict(written.pop("stack"))  # type: ignore[arg-type]
         if own["digest"] != facts.get("digest"):
             return f"{facts['files'][0]} has changed since it was read; run outlast assess or drill on the files again"
-        changed = [key for key, value in written.items() if key not in SETTABLE and stated[key] != value]
+        if others := sorted(spec.bin.keys() - OWN_BUILDS):
+            return f"bin.{others[0]} cannot be set; with your own files, --bin takes {', '.join(OWN_BUILDS)}"
+        if "versions" in facts and (reason := self._versions_refusal(spec)):
+            return reason
+        prepared = ("sync", "versions") if "versions" in facts else ()
+        changed = [
+            key
+            for key, value in written.items()
+            if key not in (*SETTABLE, *prepared) and stated[key] != value
+        ]
         changed += [
-            f"stack.{key}" for key, value in facts.items() if key != "entry" and own.get(key) != value
+            f"stack.{key}"
+            for key, value in facts.items()
+            if key not in ("entry", *prepared) and own.get(key) != value
         ]
         if changed:
             return (
@@ -96,6 +112,15 @@ class AsWrittenSystem(System[StackCluster]):
                 "with outlast import"
             )
         return _entry_refusal(str(facts["entry"]), facts["names"])
+
+    def _versions_refusal(self, spec: ClusterSpec) -> str | None:
+        """Accept the keys that ``prepare`` sets only with values that it can have given them."""
+        versions = STACK.of(spec)["versions"]
+        if not isinstance(versions, dict) or not all(isinstance(one, str) for one in versions.values()):
+            return "stack.versions cannot be set; edit versions.txt, or use --bin"
+        stack = stack_of(spec)
+        modes = {sync_of(stack, version) for version in str(versions.get("Patroni", "")).split(", ")}
+        return None if spec.sync in modes else "sync cannot be set, because your files run as written"
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Name the programs that this machine lacks."""
@@ -107,9 +132,10 @@ class AsWrittenSystem(System[StackCluster]):
             )
         stack = stack_of(spec)
         try:
-            programs.require_programs(stack)
+            programs.require_programs(stack, spec.bin)
             require_debian_tools(stack)
-            programs.postgres_for(stack, spec.version)
+            require_features(stack, postgres := self.postgres(spec))
+            LabPrograms(spec, stack, postgres).by_host()
         except UnavailableError as error:
             return error.message
         lacking = missing("tls") if any(map(roots.tls_paths, stack.hosts)) else None
@@ -121,7 +147,7 @@ class AsWrittenSystem(System[StackCluster]):
         check_data(spec)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-        """Fetch PostgreSQL if allowed, and record a version that differs from the one in the files."""
+        """Fetch the user's versions if allowed, and record what runs and how that differs from them."""
         if self.illegal(spec):
             return spec
         spec = with_extensions(spec, places := check_data(spec))
@@ -129,6 +155,10 @@ class AsWrittenSystem(System[StackCluster]):
             await provide_postgres(spec, progress)
         supplied = {Path(path).stem for host in stack_of(spec).hosts for path in host.matching("*.control")}
         require_extensions(spec, places, supplied)
+        await provide_patroni(spec, stack_of(spec), progress)
+        if "postgres" not in spec.bin and not self._needs_own_build(spec):
+            await provide_features(stack_of(spec), self.postgres(spec), progress)
+        spec = LabPrograms(spec, stack_of(spec), self.postgres(spec)).prepared()
         if (stated := version_of(stack_of(spec))) in (None, spec.version):
             return spec
         chosen = LabDifference(
@@ -141,7 +171,16 @@ class AsWrittenSystem(System[StackCluster]):
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
-        return programs.postgres_for(stack_of(spec), spec.version, _EXTENSIONS.of(spec))
+        own = own_program(spec, "postgres")
+        return programs.postgres_for(stack_of(spec), spec.version, _EXTENSIONS.of(spec), own and own.parent)
+
+    def server_build(self, spec: ClusterSpec) -> str:
+        """Return ``postgres``."""
+        return "postgres"
+
+    def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
+        """Return the versions that the lab was made with."""
+        return facts_of(spec).get("versions", {})
 
     def _needs_own_build(self, spec: ClusterSpec) -> bool:
         return facts_of(spec)["manager"] == "repmgr"  # conda-forge's builds lack its extension
@@ -158,10 +197,9 @@ class AsWrittenSystem(System[StackCluster]):
         """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
         cost = "Local clients must use the new socket directory, and writes pause for PostgreSQL's restart."
         proved = [Remedy({f"{_REVIEW_KEY}.{_SOCKET}": "corrected"}, cost)] * (_SOCKET in symptom.causes)
-        return (
-            *proved,
-            *(system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()),
-        )
+        remedies = system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
+        stack = stack_of(spec)
+        return (*proved, *(remedy for remedy in remedies if is_usable(remedy, stack)))
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return the manager's advice, unless the run has found a cause, which comes with its own."""
@@ -216,9 +254,11 @@ class AsWrittenSystem(System[StackCluster]):
         """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
         stack = stack_of(spec)
         postgres = self.postgres(spec)
+        chosen = LabPrograms(spec, stack, postgres)
+        chosen.fit()
         fill_passwords(stack)
         passfile = _supply_passwords(lab, spec, stack).passfile
-        await hosts.make_hosts(lab, stack, postgres)
+        await hosts.make_hosts(lab, stack, chosen.by_host())
         await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())
         for host in stack.hosts:  # for the stored run
             for path in filter(None, (service.config for service in services_of(host))):

@@ -60,6 +60,8 @@ def model_of(spec: ClusterSpec) -> ClusterSpec | None:
     hosts = {facts[node.name]["member"]: node.name for node in spec.nodes}
     others = (name for member, name in hosts.items() if all(node.name != member for node in model.nodes))
     nodes = tuple(replace(node, name=hosts.get(node.name) or next(others, node.name)) for node in model.nodes)
+    if model.sync == "quorum" and spec.sync != "quorum":  # the user's Patroni has no quorum mode
+        model = replace(model, sync=spec.sync, sync_strict=None, sync_standbys=1)
     with suppress(ValueError):  # another setting refers to a node
         model = replace(model, nodes=nodes, watchdog=spec.watchdog)
     return model

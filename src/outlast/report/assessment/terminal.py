@@ -11,6 +11,7 @@ from rich.console import Console
 
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report._lab_differences import add_differences
+from outlast.report._versions import unobserved_line, versions_line
 from outlast.report.assessment._review import add_review
 from outlast.report.assessment._with_fix import (
     apply_command,
@@ -97,7 +98,8 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
 def _overview(console: Console, assessment: Assessment, verbose: bool, *, brief: bool = False) -> Lines:
     out = Lines(console, 3, _LABEL_WIDTH)
     below = (early_end(assessment), "bold yellow"), (assessment.cluster, "dim")
-    out.verdict(assessment.verdict, answer(assessment), *below)
+    basis = (versions_line(assessment.versions), "dim"), (unobserved_line(assessment.unobserved), "yellow")
+    out.verdict(assessment.verdict, answer(assessment), *below, *basis)
     add_differences(out, assessment.differences, brief=brief)
     _recovery_table(out, assessment, verbose)
     return out

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.plugins._deployment.commands import Invocation, code_of, command_lines, invocations
+from outlast.plugins._deployment.commands import ProgramCall, code_of, command_lines, invocations
 from outlast.plugins._deployment.facts.model import PermissionFact, WatchdogFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.facts.sudo import sudo_problems
@@ -119,7 +119,7 @@ async def observe_permissions(
     if program == "keepalived":
         service, run = _as_script_user(service)
     asked: set[tuple[str, str]] = set()
-    sudo_calls: dict[Invocation, str] = {}
+    sudo_calls: dict[ProgramCall, str] = {}
     for depth in range(SCRIPT_DEPTH_MAX):
         for needed_by, command in commands:
             for call in invocations(command):
@@ -139,13 +139,13 @@ async def observe_permissions(
             host.facts.permissions.append(fact)
 
 
-def _shown(call: Invocation) -> str:
+def _shown(call: ProgramCall) -> str:
     """Most arguments are left out, because one may be a secret."""
     has_plain_arguments = posixpath.basename(call.program) in ("systemctl", "service", "pg_ctlcluster")
     return printable(" ".join([call.program, *(call.arguments[:3] if has_plain_arguments else ())]))
 
 
-def _about_call(call: Invocation, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
+def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
     """A bare name in a script may be a function, or on a PATH that the script sets, so it is not checked."""
     is_path = call.program.startswith("/")
     has_own_key = "-i" in call.arguments or any("$" in one for one in call.arguments[:1])

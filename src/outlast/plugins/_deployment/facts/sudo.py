@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
-from outlast.plugins._deployment.commands import Invocation
+from outlast.plugins._deployment.commands import ProgramCall
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import ask
 
@@ -21,8 +21,8 @@ record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat
 
 
 async def sudo_problems(
-    host: LiveHost, service: LiveService, calls: Sequence[Invocation]
-) -> dict[Invocation, str]:
+    host: LiveHost, service: LiveService, calls: Sequence[ProgramCall]
+) -> dict[ProgramCall, str]:
     """Return why each call would fail, or "" for one that would work. One that cannot be judged is left out."""
     if not calls:
         return {}
@@ -46,13 +46,13 @@ async def sudo_problems(
     }
 
 
-def _is_literal(call: Invocation) -> bool:
+def _is_literal(call: ProgramCall) -> bool:
     """A last argument of 1 or 2 may be the start of a redirection."""
     words = (call.sudo_user, *call.arguments)
     return not call.is_wrapped and words[-1] not in ("1", "2") and not re.search(r"[$%`*]", " ".join(words))
 
 
-def sudo_problem(listing: str, call: Invocation, *, is_refused: bool) -> str:
+def sudo_problem(listing: str, call: ProgramCall, *, is_refused: bool) -> str:
     """Return why a call would fail, or "".
 
     Args:
@@ -81,7 +81,7 @@ def _rules(text: str) -> Iterator[tuple[str, bool]]:
             yield entry[tags.end() :].strip(), needs_password
 
 
-def _fits(pattern: str, call: Invocation) -> bool:
+def _fits(pattern: str, call: ProgramCall) -> bool:
     program, _, arguments = pattern.partition(" ")
     if pattern == "ALL" or program.endswith("/") or call.is_wrapped:
         return True

@@ -30,9 +30,10 @@ _WATCHDOG: Final = Path("/dev/watchdog")
 
 
 class InitSettings(TypedDict):
-    """directories: made at each boot. logs: patterns of files to follow. port: PostgreSQL's, or 0."""
+    """directories, links: made at each boot. logs: patterns of files to follow. port: PostgreSQL's, or 0."""
 
     directories: list[str]
+    links: dict[str, str]
     logs: list[str]
     port: int
 
@@ -50,6 +51,9 @@ async def _serve(settings: InitSettings) -> None:
     for directory in ("/run/outlast", *settings["directories"]):
         with contextlib.suppress(OSError):  # the program that needs it will complain
             Path(directory).mkdir(parents=True, exist_ok=True)
+    for path, target in settings["links"].items():
+        with contextlib.suppress(OSError):
+            Path(path).symlink_to(target)
     if _WATCHDOG.exists():
         _serve_watchdog()
     if settings["port"]:

@@ -94,6 +94,7 @@ def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
     for host in stack.hosts:
         addresses, services = [str(one.ip) for one in host.addresses], services_of(host)
         names = [host.name, *addresses, *(name for name, at in stack.names.items() if at in addresses)]
+        review.versions[host.name] = host.versions
         review.lab_hosts |= dict.fromkeys(names, host.name)
         review.addresses |= dict.fromkeys(names if by_host else (), addresses)
         programs = {one.program for one in services}

@@ -10,6 +10,7 @@ from ipaddress import ip_address, ip_network
 
 from outlast.plugins.patroni._review.keys import DYNAMIC, KEYS, check_keys, sections
 from outlast.plugins.patroni._review.stores import check_etcd, check_store
+from outlast.plugins.patroni._review.versions import check_versions, drop_newer_advice
 from outlast.plugins.patroni.timing_rule import DEFAULT_TIMING, effective_timing
 from outlast.plugins.postgres._review.model import FileReview, FileSetting, FileSettings, ReviewedNode
 from outlast.plugins.postgres._review.servers import check_parameters, refusal
@@ -20,6 +21,7 @@ from outlast.plugins.postgres.importers.draft import host_and_port, is_address
 def check(review: FileReview) -> None:
     """Review each node, then the cluster."""
     files, live = review.of("patroni"), review.of("patronictl")
+    check_versions(review)
     for file in files:
         _hide_overridden(review, file)
         check_keys(review, file)
@@ -49,6 +51,7 @@ def check(review: FileReview) -> None:
         _check_vip_manager(review, files)
         check_store(review, files)
     check_etcd(review)
+    drop_newer_advice(review)
 
 
 def _compare_seeds(review: FileReview, seeds: Sequence[FileSettings]) -> None:

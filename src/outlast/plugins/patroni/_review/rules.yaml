@@ -23,6 +23,17 @@ rules:
     summary: "{wrong} is in the wrong section or wrongly indented"
     consequence: Patroni ignores it there.
     correction: Move it to {key}.
+  patroni-newer-setting:
+    severity: error
+    summary: "Patroni {version} ignores {setting}"
+    consequence: "{effect}"
+    correction: "{step}"
+  patroni-needs-upgrade:
+    severity: error
+    rollout: ""
+    summary: "Patroni {version} ignores {setting}"
+    consequence: "{effect}"
+    correction: "{step}"
   patroni-missing-key:
     severity: warning
     rollout: ""

@@ -160,6 +160,7 @@ class FileReview:
     Attributes:
         addresses: All addresses of a host, by each name and address that a ``hosts`` file gives it.
         lab_hosts: The ``host`` of the files that belong to a name or an address.
+        versions: The version of each program, by ``host``, where it is known.
         variables: The environment variables that any file sets.
         node_count: The number of PostgreSQL servers, or 0 if there may be more than the files show.
         is_one_cluster: Whether the files are known to belong together. If not, rules marked ``across`` only warn.
@@ -171,6 +172,7 @@ class FileReview:
     files: list[FileSettings] = field(default_factory=list)
     addresses: dict[str, list[str]] = field(default_factory=dict)
     lab_hosts: dict[str, str] = field(default_factory=dict)
+    versions: dict[str, Mapping[str, str]] = field(default_factory=dict)
     variables: set[str] = field(default_factory=set)
     node_count: int = 0
     is_one_cluster: bool = False

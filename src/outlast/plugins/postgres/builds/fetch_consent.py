@@ -1,4 +1,4 @@
-"""Decides whether Outlast may download a PostgreSQL build. It does so only with the user's consent."""
+"""Decides whether Outlast may download PostgreSQL or Patroni. It does so only with the user's consent."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
@@ -135,6 +135,7 @@ def find(
     libraries: Sequence[str] = (),
     prefer: str | None = None,
     _extensions: Sequence[str] = (),
+    _lacks: Callable[[PostgresInstall], int] = lambda _build: 0,
 ) -> PostgresInstall:
     """Return the PostgreSQL installation to use.
 
@@ -148,6 +149,7 @@ def find(
         libraries: Among the builds of one major version, one that has these libraries is preferred.
         prefer: An exact version that is preferred among otherwise equal builds.
         _extensions: Builds that lack fewer of these are preferred, after ``libraries``.
+        _lacks: Counts what else a build lacks, which matters next.
 
     Raises:
         UnavailableError: No installation matches. The message lists the available ones.
@@ -165,6 +167,7 @@ def find(
         key=lambda build: (
             not all(map(build.has_library, libraries)),
             len(build._lacking(_extensions)),
+            _lacks(build),
             build.version != prefer,
             version is None and build.source != "wheel",
             build.source == FETCHED,

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from outlast.plugins._stack.collect.passwords import values
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _MAX_ARGUMENTS: Final = 100
 
@@ -29,7 +29,7 @@ class _PasswordOption(NamedTuple):
 class _Argument(NamedTuple):
     """A word of a command. In ``-p'x'``, the option is -p and the place is that of the x."""
 
-    place: Place
+    place: SecretPlace
     option: str
 
 
@@ -61,7 +61,7 @@ _READS_PASSWORD: Final = re.compile(
 _PRINT: Final = re.compile(r"""\b(?:echo(?: +-[neE]+)*+|printf(?: +["']?%s(?:\\+n)?["']?(?= +[^|\s]))?) +""")
 
 
-def in_options(file: SourceFile) -> Iterator[Place]:
+def in_options(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the passwords in options. The same option of another program may be a port or a flag."""
     for known in _OPTIONS:
         position = 0
@@ -80,7 +80,7 @@ def in_options(file: SourceFile) -> Iterator[Place]:
             yield word[0]
 
 
-def in_user_options(file: SourceFile) -> Iterator[Place]:
+def in_user_options(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the password of ``--user user:password``, whatever the program. A container takes a group there."""
     for option in re.finditer(r"""[\s"'](?:-u|--user)[ =]++""", file.text):
         word = file.word(option.end(), ";&|)")
@@ -89,7 +89,7 @@ def in_user_options(file: SourceFile) -> Iterator[Place]:
             yield password
 
 
-def in_standard_input(file: SourceFile) -> Iterator[Place]:
+def in_standard_input(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the text that is piped or redirected into a program that reads a password."""
     for reader in _READS_PASSWORD.finditer(file.text):
         for text in (*_piped(file, reader.start()), *_redirected(file, reader.end())):
@@ -117,7 +117,7 @@ def _arguments(file: SourceFile, position: int) -> list[_Argument]:
     return arguments
 
 
-def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argument]) -> Iterator[Place]:
+def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argument]) -> Iterator[SecretPlace]:
     previous = ""
     for argument, option in arguments:
         place = None
@@ -137,7 +137,7 @@ def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argume
             yield place
 
 
-def _piped(file: SourceFile, reader_start: int) -> Iterator[Place]:
+def _piped(file: SourceFile, reader_start: int) -> Iterator[SecretPlace]:
     """Yield what echo or printf writes into the command at a position."""
     start = max(0, reader_start - 300)
     for printer in _PRINT.finditer(file.text, start, reader_start):
@@ -148,7 +148,7 @@ def _piped(file: SourceFile, reader_start: int) -> Iterator[Place]:
             yield word[0]
 
 
-def _redirected(file: SourceFile, reader_end: int) -> Iterator[Place]:
+def _redirected(file: SourceFile, reader_end: int) -> Iterator[SecretPlace]:
     """Yield the here-string of the command at a position, or the here-document of chpasswd."""
     rest = file.text[reader_end : reader_end + 1000]
     if (here := re.match(r"[^|;&\n<]*+<<< *", rest)) and (word := file.word(reader_end + here.end(), ";&|)")):

@@ -12,7 +12,7 @@ from urllib.parse import unquote
 
 from outlast.plugins._stack.collect.passwords.names import NameKind, name_kind
 from outlast.plugins._stack.collect.passwords.settings import secret_part
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _FORMATS: Final = (
     (r"pgpass", r"^(?:(?:\\.|[^:\\\n])*+:){4}(?P<secret>[^\r\n]+)"),
@@ -56,7 +56,7 @@ _FORMATS: Final = (
 """Patterns for a file's path and for a secret in it. The first pattern that covers a place counts."""
 
 
-def in_formats(file: SourceFile) -> Iterator[Place]:
+def in_formats(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the secrets that the patterns of known formats match."""
     for path_pattern, pattern in _FORMATS:
         if re.search(path_pattern, file.path) and not (path_pattern and file.is_script):
@@ -64,7 +64,7 @@ def in_formats(file: SourceFile) -> Iterator[Place]:
                 yield _decoded(file, match)
 
 
-def as_whole_file(file: SourceFile) -> Iterator[Place]:
+def as_whole_file(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the text of a file that holds only a secret, as in an envdir or in /run/secrets."""
     line = file.text.rstrip()
     if not line or "\n" in line or re.match(r"#|[\w .-]++=(?:[^=]|$)(?<!\w{20}=)", line):
@@ -73,11 +73,11 @@ def as_whole_file(file: SourceFile) -> Iterator[Place]:
     if not re.search(r"\s", line) and re.search(r"pass|pw|secret|token|key|cred", file.path):
         kind = NameKind.SECRET
     is_setting = re.search(r"""[:=] |["']""", line) and re.search(r"\s", line)
-    if not is_setting and (secret := secret_part(file, kind, Place(0, len(line), line))):
+    if not is_setting and (secret := secret_part(file, kind, SecretPlace(0, len(line), line))):
         yield secret
 
 
-def _decoded(file: SourceFile, match: re.Match[str]) -> Place:
+def _decoded(file: SourceFile, match: re.Match[str]) -> SecretPlace:
     groups, place = match.groupdict(), file.place(*match.span("secret"))
     if "basic" in groups:
         with contextlib.suppress(ValueError):

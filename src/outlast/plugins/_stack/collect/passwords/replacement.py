@@ -15,7 +15,7 @@ from typing import Final
 from outlast.plugins._deployment.remote import encoded
 from outlast.plugins._stack.collect.passwords import values
 from outlast.plugins._stack.collect.passwords.search import find_secrets
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _HASH: Final = re.compile(r"md5[0-9a-f]{32}|SCRAM-SHA-256\$.+|AES[\w+/=]{24,}")
 _PLAIN_WORD: Final = re.compile(r"[a-z_]{,11}|\d{,11}|.{,5}", re.DOTALL)
@@ -31,7 +31,7 @@ def _md5(text: str) -> str:
     return hashlib.md5(encoded(text), usedforsecurity=False).hexdigest()
 
 
-def _is_hash_of(place: Place, password: str) -> bool:
+def _is_hash_of(place: SecretPlace, password: str) -> bool:
     """Sources: RFC 5802, and pg_authid in PostgreSQL's manual."""
     if scram := re.fullmatch(r"SCRAM-SHA-256\$(\d{1,5}):(.+)\$.+:(.+)", place.value):
         with contextlib.suppress(ValueError):
@@ -106,7 +106,7 @@ class Passwords:
                     position = end
         return "".join([*parts, text[position:]])
 
-    def _replacement(self, path: str, place: Place) -> str:
+    def _replacement(self, path: str, place: SecretPlace) -> str:
         if place.form == "basic":
             return base64.b64encode(f"{place.user}:{self._new[place.value]}".encode()).decode()
         if place.form != "pcp" and not _HASH.fullmatch(place.value):

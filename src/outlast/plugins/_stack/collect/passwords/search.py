@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 from outlast.plugins._stack.collect.passwords import commands, formats, settings, shapes, values
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _SEARCHES: Final = (
     settings.in_yaml,
@@ -25,9 +25,9 @@ _SEARCHES: Final = (
 """Where two searches overlap, the earlier one counts, because it knows better where the secret ends."""
 
 
-def find_secrets(file: SourceFile) -> list[Place]:
+def find_secrets(file: SourceFile) -> list[SecretPlace]:
     """Return the places of a file's secrets, in order and without overlaps."""
-    places: list[Place] = []
+    places: list[SecretPlace] = []
     taken = bytearray(len(file.text))
     for search in _SEARCHES:
         for place in search(file):
@@ -37,7 +37,7 @@ def find_secrets(file: SourceFile) -> list[Place]:
     return sorted(places)
 
 
-def _is_literal(file: SourceFile, place: Place) -> bool:
+def _is_literal(file: SourceFile, place: SecretPlace) -> bool:
     """Return whether a place holds the secret itself, and not a variable or a placeholder for it."""
     if values.is_placeholder(place.value):
         return False

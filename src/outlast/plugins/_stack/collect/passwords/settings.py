@@ -13,7 +13,7 @@ from ruamel.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 
 from outlast.plugins._stack.collect.passwords import values
 from outlast.plugins._stack.collect.passwords.names import NameKind, name_kind
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _NAME_AND_SIGN: Final = re.compile(
     r"""(?<![\w.-]) (?=(?P<name>[\w.-]{1,100}+)(?P<sign>
@@ -32,7 +32,7 @@ _MAX_INNER_NAMES: Final = 30
 _CHECKSUM_TOOL: Final = re.compile(r"\b(?:sha\d*|md5)sum\b|hashlib|openssl dgst")
 
 
-def in_settings(file: SourceFile) -> Iterator[Place]:
+def in_settings(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the secrets that follow a name, wherever they are in the text."""
     has_checksums = bool(_CHECKSUM_TOOL.search(file.text))
     secret_end = value_end = inner_names = 0
@@ -53,7 +53,7 @@ def in_settings(file: SourceFile) -> Iterator[Place]:
                 yield secret
 
 
-def in_yaml(file: SourceFile) -> Iterator[Place]:
+def in_yaml(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the secrets of a YAML or JSON file, including those behind anchors and on several lines."""
     if not file.is_yaml:
         return
@@ -76,7 +76,7 @@ def in_yaml(file: SourceFile) -> Iterator[Place]:
             yield secret
 
 
-def secret_part(file: SourceFile, kind: NameKind, place: Place) -> Place | None:
+def secret_part(file: SourceFile, kind: NameKind, place: SecretPlace) -> SecretPlace | None:
     """Return the part of a value that is secret, given the kind of its name."""
     value = place.value
     if kind is NameKind.PUBLIC or values.is_ordinary(value):
@@ -112,12 +112,12 @@ def _children(name: str, node: Node) -> list[tuple[str, Node]]:
     return [(inherited, item) for item in node.value] if isinstance(node, SequenceNode) else []
 
 
-def _scalar(file: SourceFile, node: ScalarNode) -> Place:
+def _scalar(file: SourceFile, node: ScalarNode) -> SecretPlace:
     written = file.text[node.start_mark.index : node.end_mark.index].rstrip()
     end = node.start_mark.index + len(written)
     start = end - len(re.sub(r"\A(?:[&!]\S*\s*)+", "", written))  # after an anchor or a tag
     quote_chars = int(node.style in ("'", '"'))
-    return Place(start + quote_chars, end - quote_chars, node.value)
+    return SecretPlace(start + quote_chars, end - quote_chars, node.value)
 
 
 def _is_assignment(file: SourceFile, match: re.Match[str], kind: NameKind) -> bool:
@@ -149,7 +149,7 @@ def _is_assignment(file: SourceFile, match: re.Match[str], kind: NameKind) -> bo
     return True
 
 
-def _array(file: SourceFile, start: int) -> list[Place]:
+def _array(file: SourceFile, start: int) -> list[SecretPlace]:
     """Return the items of the shell array at a position, if there is one."""
     if not file.is_script or not file.text.startswith("=(", start - 1):
         return []
@@ -158,7 +158,7 @@ def _array(file: SourceFile, start: int) -> list[Place]:
     return [word[0] for item in starts if (word := file.word(start + 1 + item.start(), ")"))]
 
 
-def _value(file: SourceFile, match: re.Match[str], kind: NameKind) -> Place | None:
+def _value(file: SourceFile, match: re.Match[str], kind: NameKind) -> SecretPlace | None:
     """Return the value after a name. Where it ends depends on what is around it."""
     sign, start, before = match["sign"], match.end("sign"), file.before(match.start())
     if "=" in sign and sign[-1] in " \t" and sign[0] == "=" and re.match(r"\w+=(?!=)", file.after(start)):

@@ -9,7 +9,7 @@ from typing import Final
 from outlast._secrets import _PRIVATE_KEY_SHAPE, _TOKEN_SHAPE
 from outlast.plugins._stack.collect.passwords import values
 from outlast.plugins._stack.collect.passwords.names import NameKind, name_kind
-from outlast.plugins._stack.collect.passwords.source import Place, SourceFile
+from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _TOKEN: Final = re.compile(
     rf"""{_TOKEN_SHAPE}
@@ -36,17 +36,17 @@ _PUBLIC_DATA: Final = re.compile(
 """Certificates, public SSH keys and fingerprints."""
 
 
-def private_keys(file: SourceFile) -> Iterator[Place]:
+def private_keys(file: SourceFile) -> Iterator[SecretPlace]:
     for match in re.finditer(_PRIVATE_KEY_SHAPE, file.text):
-        yield Place(*match.span(), match[0])
+        yield SecretPlace(*match.span(), match[0])
 
 
-def well_known_tokens(file: SourceFile) -> Iterator[Place]:
+def well_known_tokens(file: SourceFile) -> Iterator[SecretPlace]:
     for match in _TOKEN.finditer(file.text):
-        yield Place(*match.span(), match[0])
+        yield SecretPlace(*match.span(), match[0])
 
 
-def in_urls(file: SourceFile) -> Iterator[Place]:
+def in_urls(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the tokens in the paths and queries of URLs."""
     for url in _URL.finditer(file.text):
         is_callback = _CALLBACK.search(url[0])
@@ -60,10 +60,10 @@ def in_urls(file: SourceFile) -> Iterator[Place]:
             else:
                 is_token = len(part[0]) >= 16 and values.is_random(part[0])
             if is_token:
-                yield Place(url.start("rest") + part.start(), url.start("rest") + part.end(), part[0])
+                yield SecretPlace(url.start("rest") + part.start(), url.start("rest") + part.end(), part[0])
 
 
-def in_comments(file: SourceFile) -> Iterator[Place]:
+def in_comments(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the passwords in sentences such as "the old password was Winter2020"."""
     for mention in _MENTION.finditer(file.text):
         if not file.is_in_comment(mention.start()):
@@ -73,10 +73,10 @@ def in_comments(file: SourceFile) -> Iterator[Place]:
             is_quoted = re.search(r"(?:is|was) [\"']$", stated[0]) and mention[0].lower().startswith("passw")
             is_syntax = re.search(r"^[-_./:]|[=<>{}\[\](]|://", word) or values.is_ordinary(word)
             if not is_syntax and (is_quoted or values.is_like_password(word)):
-                yield Place(start, start + len(word), word)
+                yield SecretPlace(start, start + len(word), word)
 
 
-def random_strings(file: SourceFile) -> Iterator[Place]:
+def random_strings(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield long random strings. A hexadecimal one without a name is more often a checksum, so it stays."""
     text = _PUBLIC_DATA.sub(lambda match: " " * len(match[0]), file.text)
     for match in _LONG_WORD.finditer(text):
@@ -84,4 +84,4 @@ def random_strings(file: SourceFile) -> Iterator[Place]:
             continue
         name = re.search(r"""([\w.-]+)["']?(?: ?[=:] *| )["']?$""", file.before(match.start())[-60:])
         if not name or name_kind(name[1]) not in (NameKind.PUBLIC, NameKind.USER):
-            yield Place(*match.span(), match[0])
+            yield SecretPlace(*match.span(), match[0])

@@ -19,7 +19,7 @@ _BARE: Final = re.compile(r"""(?!['"])(?:\\[^'"\n]|[^\s'"\\]++|\\?['"]++(?=\w))+
 _COMMENT: Final = re.compile(r"^\s*(?:[;!]|//|--\s)|(?:^|\s)#")
 
 
-class Place(NamedTuple):
+class SecretPlace(NamedTuple):
     """Where a value is written.
 
     Attributes:
@@ -60,19 +60,19 @@ class SourceFile:
         before = self.before(position)
         return bool(before.count("'") % 2 or before.count('"') % 2)
 
-    def is_quoted(self, place: Place) -> bool:
+    def is_quoted(self, place: SecretPlace) -> bool:
         return self.text.endswith(("'", '"'), 0, place.start)
 
-    def place(self, start: int, end: int) -> Place:
+    def place(self, start: int, end: int) -> SecretPlace:
         """Return the value that is written between two positions."""
         written, quote = self.text[start:end], self.text[start - 1 : start]
         if quote == "'":
-            return Place(start, end, re.sub(r"""'\\''|'"'"'|''""", "'", written))
+            return SecretPlace(start, end, re.sub(r"""'\\''|'"'"'|''""", "'", written))
         if quote == '"':
-            return Place(start, end, re.sub(r'\\([\\"$`])|"(")', r"\1\2", written))
-        return Place(start, end, re.sub(r"\\(.)", r"\1", written))
+            return SecretPlace(start, end, re.sub(r'\\([\\"$`])|"(")', r"\1\2", written))
+        return SecretPlace(start, end, re.sub(r"\\(.)", r"\1", written))
 
-    def word(self, start: int, stops: str = "") -> tuple[Place, int] | None:
+    def word(self, start: int, stops: str = "") -> tuple[SecretPlace, int] | None:
         """Return the word or the quoted text at a position, and the position after it.
 
         Args:
@@ -90,11 +90,11 @@ class SourceFile:
         end = start + stop.start() if stop else bare.end()
         return (self.place(start, end), end) if end > start else None
 
-    def after_user(self, place: Place, separator: str = ":") -> Place | None:
+    def after_user(self, place: SecretPlace, separator: str = ":") -> SecretPlace | None:
         """Return the password of a value such as ``user:password``."""
         written = self.text[place.start : place.end]
         user = re.match(rf"(?:\$\{{[^}}]*\}}|[\w$.@\\/-])*+{separator}(?!//)(?=.)", written)
         if not user:
             return None
         password = place.value.split(separator, user[0].count(separator))[-1]
-        return Place(place.start + user.end(), place.end, password)
+        return SecretPlace(place.start + user.end(), place.end, password)

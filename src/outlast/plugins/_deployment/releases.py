@@ -1,0 +1,21 @@
+"""Reads and compares the version numbers of programs."""
+
+from __future__ import annotations
+
+import re
+
+
+def version_number(printed: str) -> str:
+    """Return the version in what a program printed, such as ``2.2.7`` in ``Keepalived v2.2.7 (01/16,2022)``, or ""."""
+    found = re.search(r"(?<![\d.])\d{1,4}(\.\d{1,4}){1,2}(?!\d)", printed)
+    return found[0] if found else ""
+
+
+def version_key(version: str) -> tuple[int, ...]:
+    """Return a key that sorts versions."""
+    return tuple(map(int, re.findall(r"\d+", version)))
+
+
+def is_older(version: str, other: str) -> bool:
+    """Return whether a version precedes another."""
+    return version_key(version) < version_key(other)

@@ -1,0 +1,198 @@
+"""Chooses the build of each program for a lab: the one that ``--bin`` names, the user's version, or the machine's."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins._deployment.releases import is_older, version_key, version_number
+from outlast.plugins._stack import programs
+from outlast.plugins._stack.facts import patroni_settings, sync_of
+from outlast.plugins._stack.model import Stack, StackHost
+from outlast.plugins._stack.section import STACK
+from outlast.plugins._stack.services import HostService, running
+from outlast.plugins._stack.versions.newer_settings import leave_out_newer_settings
+from outlast.plugins._stack.versions.patroni_builds import (
+    PatroniBuild,
+    bundled_patroni,
+    installed_patroni,
+    own_patroni,
+)
+from outlast.plugins._stack.versions.patroni_changes import changed_settings
+from outlast.plugins._stack.versions.patroni_fetch import can_fetch_patroni, fetch_patroni
+from outlast.plugins._stack.versions.postgres_features import substitute_features
+from outlast.plugins.postgres.builds.fetch_consent import may_fetch
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.report.postgresql_version import RAN
+from outlast.sdk import ClusterSpec, UnavailableError
+from outlast.systems.builds import own_program
+from outlast.systems.programs import printed_by
+
+_LABELS: Final = {
+    "patroni": "Patroni",
+    "postgres": RAN,
+    "etcd": "etcd",
+    "consul": "Consul",
+    "repmgrd": "repmgr",
+    "pgpool": "Pgpool-II",
+    "pgbouncer": "PgBouncer",
+    "haproxy": "HAProxy",
+    "keepalived": "keepalived",
+    "vip-manager": "vip-manager",
+}
+
+
+@cache
+def _version_of(program: Path) -> str:
+    flag = "-v" if program.name == "haproxy" else "--version"
+    if program.name == "repmgrd":  # as root, it refuses even to print its version
+        program = program.with_name("repmgr")
+    return version_number(printed_by("env", f"LD_LIBRARY_PATH={programs.library_path()}", str(program), flag))
+
+
+def _needs_raft(stack: Stack) -> bool:
+    return any("raft" in patroni_settings(one) for one in running(stack, "patroni"))
+
+
+async def provide_patroni(spec: ClusterSpec, stack: Stack, progress: Callable[[str], None]) -> None:
+    """Fetch the versions of Patroni that the hosts run, if the user agrees. Raises UnavailableError if that fails."""
+    if "patroni" in spec.bin:
+        return
+    needs_raft = _needs_raft(stack)
+    for version in dict.fromkeys(_wanted_patroni(one.host) for one in running(stack, "patroni")):
+        if installed_patroni(version, needs_raft=needs_raft) or not can_fetch_patroni(version):
+            continue
+        lack = f"Patroni {version}{' with pysyncobj' if needs_raft else ''} is not installed"
+        if await may_fetch(f"{lack}. Fetch it from PyPI (about 10 MB)?"):
+            await fetch_patroni(version, progress)
+        else:
+            progress(f"{lack}; {_fetch_hint(version)}")
+
+
+def _wanted_patroni(host: StackHost) -> str:
+    return host.versions.get("patroni") or bundled_patroni().version
+
+
+def _fetch_hint(version: str) -> str:
+    if can_fetch_patroni(version):
+        return f"add --fetch, or run: outlast install patroni {version}"
+    return "Outlast cannot fetch your version, so pass it with --bin patroni=PATH"
+
+
+class LabPrograms:
+    """The programs that a stack runs on this machine. Its methods raise UnavailableError."""
+
+    def __init__(self, spec: ClusterSpec, stack: Stack, postgres: PostgresInstall) -> None:
+        self.spec, self.stack, self.postgres = spec, stack, postgres
+        self._needs_raft = _needs_raft(stack)
+
+    def by_host(self) -> dict[str, programs.HostPrograms]:
+        """Return the builds of each host."""
+        for name in self.spec.bin.keys() - {"postgres"}:
+            if not running(self.stack, name):
+                raise UnavailableError(f"bin.{name} would have no effect, because no host runs {name}")
+        for patroni in running(self.stack, "patroni") if self._needs_raft else ():
+            if not self._patroni(patroni.host).has_raft:
+                hint = _fetch_hint(_wanted_patroni(patroni.host))
+                hint = "install it for the build that --bin names" if "patroni" in self.spec.bin else hint
+                raise UnavailableError(f"Patroni's raft section requires the module pysyncobj; {hint}")
+        return {
+            host.name: programs.HostPrograms(self.postgres, self._patroni(host), self._etcd(host))
+            for host in self.stack.hosts
+        }
+
+    def prepared(self) -> ClusterSpec:
+        """Return the cluster with these versions, their differences, and the synchronous mode that they read."""
+        nodes = running(self.stack, "patroni")
+        section = {**STACK.of(self.spec), "versions": self._versions()}
+        return replace(
+            STACK.replace(self.spec, section),
+            sync=sync_of(self.stack, self._patroni(nodes[0].host).version if nodes else None),
+            differences=tuple(dict.fromkeys((*self.spec.differences, *self.fit()))),
+        )
+
+    def _versions(self) -> dict[str, str]:
+        """Return the version of each program. If hosts differ, it lists their versions."""
+        found: dict[str, set[str]] = {RAN: {self.postgres.version}}
+        for service in running(self.stack, *_LABELS):
+            if version := self._version(service):
+                found.setdefault(_LABELS[service.program], set()).add(version)
+        return {
+            label: ", ".join(sorted(found[label], key=version_key))
+            for label in _LABELS.values()
+            if label in found
+        }
+
+    def fit(self) -> list[LabDifference]:
+        """Adapt the stack's files to these programs, and return how the lab differs from the user's hosts."""
+        found = list(substitute_features(self.stack, self.postgres))
+        for service in running(self.stack, *_LABELS):
+            found += self._mismatches(service)
+        return list(dict.fromkeys(found))
+
+    def _patroni(self, host: StackHost) -> PatroniBuild:
+        if own := own_program(self.spec, "patroni"):
+            return own_patroni(own)
+        return installed_patroni(_wanted_patroni(host), needs_raft=self._needs_raft) or bundled_patroni()
+
+    def _etcd(self, host: StackHost) -> Path | None:
+        """Prefer the user's version, and then one of the same series."""
+        if own := own_program(self.spec, "etcd"):
+            if not _version_of(own):
+                raise UnavailableError(f"bin.etcd: {own} --version did not print a version")
+            return own
+        builds, stated = programs.locate_all("etcd"), version_key(host.versions.get("etcd", ""))
+        if stated:
+            found = {build: version_key(_version_of(build)) for build in builds}
+            builds.sort(key=lambda build: (found[build] != stated, found[build][:2] != stated[:2]))
+        return next(iter(builds), None)
+
+    def _program(self, service: HostService) -> Path | None:
+        if service.program == "etcd":
+            return self._etcd(service.host)
+        if service.program == "repmgrd":
+            return programs.postgres_tool(self.postgres, "repmgrd")
+        return programs.locate(service.program)
+
+    def _version(self, service: HostService) -> str:
+        """Return "" for a program that is among the host's own files."""
+        own = service.host.files.get("".join(service.argv[:1]))
+        if own and own.content.startswith(b"\x7fELF"):
+            return ""
+        if service.program == "patroni":
+            return self._patroni(service.host).version
+        if service.program == "postgres":
+            return self.postgres.version
+        return _version_of(program) if (program := self._program(service)) else ""
+
+    def _mismatches(self, service: HostService) -> Iterator[LabDifference]:
+        host, name, version = service.host, service.program, self._version(service)
+        if name in ("patroni", "postgres"):
+            stated = host.versions.get("postgres", self.postgres.version)
+            # The system reports another major version.
+            if stated != self.postgres.version and version_key(stated)[0] == self.postgres.major:
+                yield self._mismatch("postgres", stated, self.postgres.version)
+        stated = host.versions.get(name)
+        if name == "postgres" or not stated or not version or stated == version:
+            return
+        mismatch = self._mismatch(name, stated, version)
+        if name == "patroni":
+            changed = ", ".join(dict.fromkeys(changed_settings(self.stack, service, stated, version)))
+            effect = f", which treats {changed} differently" if changed else ""
+            hint = "" if name in self.spec.bin else f"; {_fetch_hint(stated)}"
+            mismatch = replace(mismatch, lab=f"{mismatch.lab}{effect}{hint}", decisive=bool(changed))
+        elif is_older(version, stated) and (program := self._program(service)):
+            yield from leave_out_newer_settings(service, program, f"{_LABELS[name]} {version}")
+        yield mismatch
+
+    def _mismatch(self, program: str, stated: str, version: str) -> LabDifference:
+        return LabDifference(
+            file=self.stack.versions_file.origin if self.stack.versions_file else self.stack.origin,
+            yours=f"{_LABELS[program]} {stated}",
+            lab=f"the lab runs {version}",
+            decisive=False,
+        )

@@ -1,0 +1,44 @@
+"""Parses ``versions.txt``, whose lines are like ``db1 patroni: patroni 3.0.2``."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.plugins._deployment.releases import version_number
+from outlast.plugins._stack.model import HostFile, Stack
+from outlast.sdk import At
+
+_LINE: Final = re.compile(r"(\S+)\s+([\w.@+-]+):(.*)")
+_PROGRAMS: Final = {
+    "postgresql": "postgres",
+    "postmaster": "postgres",
+    "repmgr": "repmgrd",
+    "pgpool2": "pgpool",
+}
+"""Other names of the programs."""
+
+
+def read_versions(stack: Stack, file: HostFile) -> None:
+    """Give each host the versions that a file lists for it. Raises ConfigError.
+
+    A line without a version holds a program's error message, and is skipped. So is the line of a removed host.
+    """
+    stack.versions_file = file
+    hosts = {host.address: host for host in stack.hosts}
+    for number, line in enumerate(map(str.strip, file.text.splitlines()), start=1):
+        if not line or line.startswith("#"):
+            continue
+        at = At(file.origin, number, "")
+        if (entry := _LINE.fullmatch(line)) is None:
+            raise at.error(
+                "expected a host, a program and its version", hint="for example: db1 patroni: patroni 3.0.2"
+            )
+        name, version = entry[2].lower(), version_number(entry[3])
+        program = _PROGRAMS.get(name, name)
+        if not version or (host := hosts.get(stack.address_of(entry[1]))) is None:
+            continue
+        if (earlier := host.versions.setdefault(program, version)) != version:
+            raise at.error(
+                f"an earlier line lists {name} {earlier} for {host.name}", hint="keep the version that runs"
+            )

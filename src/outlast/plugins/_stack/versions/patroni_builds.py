@@ -1,0 +1,115 @@
+"""The builds of Patroni that a host can run: Outlast's own, a fetched one, or the one that ``--bin`` names."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from dataclasses import dataclass
+from functools import cache
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import UnavailableError
+from outlast.plugins._stack.versions.patroni_fetch import patroni_folder
+from outlast.systems.programs import printed_by
+
+INSTALLING: Final = "/run/outlast/installing"
+"""Exists until the cluster is up. Meanwhile, the helper through which Patroni starts PostgreSQL imports only what it
+uses. Later, its start-up time is part of the downtime."""
+_PATRONI: Final = f"""\
+import importlib.util, os
+if __name__ != "__main__" and os.path.exists("{INSTALLING}"):
+    sys.modules["patroni.postgresql"] = importlib.util.module_from_spec(importlib.util.find_spec("patroni.postgresql"))
+else:
+    if "NOTIFY_SOCKET" in os.environ:  # stands in for python3-systemd, of which PyPI has no build
+        import socket, types
+        def notify(message, address=os.environ["NOTIFY_SOCKET"]):
+            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+                manager.sendto(message.encode(), address)
+        sys.modules["systemd"] = types.SimpleNamespace(daemon=types.SimpleNamespace(notify=notify))
+    import yaml
+    usual, yaml.SafeLoader = yaml.SafeLoader, getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    import patroni.postgresql  # a third of Patroni's start goes to parsing its own list of PostgreSQL's parameters
+    yaml.SafeLoader = usual
+if __name__ == "__main__":
+    from patroni.watchdog import linux
+    linux.LinuxWatchdogDevice = linux.TestingWatchdogDevice  # the device is a pipe
+    from patroni.__main__ import main
+    raise SystemExit(main())
+"""
+_LAUNCHERS: Final = {
+    "patroni": _PATRONI,
+    "patronictl": "from patroni.ctl import ctl\nctl()\n",
+    "patroni_raft_controller": "from patroni.raft_controller import main\nmain()\n",
+}
+_DESCRIBE: Final = """\
+import importlib.util, json, sys, patroni.version as own
+has_raft = bool(importlib.util.find_spec("pysyncobj"))
+print(json.dumps([own.__version__, own.__file__, has_raft, sys.prefix, sys.base_prefix]))
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniBuild:
+    """An installed Patroni.
+
+    Attributes:
+        directory: Holds the package ``patroni``.
+        has_raft: Whether it has pysyncobj, which the DCS ``raft`` needs.
+        is_fetched: Whether the directory holds libraries that take precedence over Python's own.
+        prefixes: Those of its Python, unless that is Outlast's.
+    """
+
+    version: str
+    directory: Path
+    has_raft: bool
+    is_fetched: bool = False
+    python: str = sys.executable
+    prefixes: tuple[str, ...] = ()
+
+    def launchers(self) -> dict[str, str]:
+        """Return the script for each of its programs."""
+        place = "0" if self.is_fetched else "len(sys.path)"
+        start = f"#!{self.python}\nimport sys\nsys.path.insert({place}, {str(self.directory)!r})\n"
+        return {name: start + code for name, code in _LAUNCHERS.items()}
+
+
+@cache
+def bundled_patroni() -> PatroniBuild:
+    """Return the Patroni that is installed with Outlast. Raises UnavailableError."""
+    from importlib.metadata import version  # here: it is slow to import
+
+    package = find_spec("patroni")
+    if package is None or package.origin is None:
+        raise UnavailableError("Patroni is not installed", hint="install Outlast again")
+    return PatroniBuild(version("patroni"), Path(package.origin).parents[1], bool(find_spec("pysyncobj")))
+
+
+def installed_patroni(version: str, *, needs_raft: bool) -> PatroniBuild | None:
+    """Return a build of exactly this version, if the machine has one."""
+    bundled = bundled_patroni()
+    if bundled.version == version and (bundled.has_raft or not needs_raft):
+        return bundled
+    folder = patroni_folder(version)
+    return PatroniBuild(version, folder, has_raft=True, is_fetched=True) if folder.exists() else None
+
+
+@cache
+def own_patroni(program: Path) -> PatroniBuild:
+    """Return the build that a ``patroni`` script starts. Raises UnavailableError."""
+    with program.open("rb") as script:
+        words = script.readline(1000).decode(errors="replace").removeprefix("#!").split()
+    # pip starts a script through sh if the path of its Python is long.
+    pythons = (*words[:1], str(program.resolve().with_name("python3")))
+    for python in (one for one in pythons if "python" in Path(one).name and os.access(one, os.X_OK)):
+        try:
+            version, file, has_raft, *prefixes = json.loads(printed_by(python, "-I", "-c", _DESCRIBE))
+        except ValueError:
+            continue
+        return PatroniBuild(version, Path(file).parents[1], has_raft, python=python, prefixes=tuple(prefixes))
+    raise UnavailableError(
+        f"bin.patroni: {program} is not a Python script whose interpreter can import Patroni; specify a virtual "
+        "environment in which Patroni is installed"
+    )

@@ -1,0 +1,103 @@
+"""Fetches a release of Patroni from PyPI into the cache, with the client of every DCS that a lab can run."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import sys
+import sysconfig
+from collections.abc import Callable
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ConfigError, UnavailableError
+from outlast.files import exclusive_lock
+from outlast.hosts.state import cache_folder
+from outlast.plugins._deployment.local import output_of
+from outlast.plugins._deployment.releases import is_older
+from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
+
+OLDEST_PATRONI: Final = "2.1"
+_RELEASE: Final = re.compile(r"[1-9][0-9]?(\.(0|[1-9][0-9]?)){2}")
+_OLDER_LIBRARIES: Final = ("ydiff==1.2", "prettytable<3.12", "urllib3<2", "click<8.2", "python-dateutil<3")
+"""Patroni sets no upper bounds, and releases before 4.0.4 fail with today's versions of some libraries."""
+_IMPORTS: Final = "import patroni.ctl, patroni.ha, patroni.dcs.etcd3, patroni.dcs.consul, patroni.dcs.raft"
+_IMPORT_TIMEOUT_S: Final = 60.0
+
+
+def patroni_folder(version: str) -> Path:
+    """Return a release's directory, which is either complete or absent. Its modules are built for this Python."""
+    return cache_folder() / "patroni" / f"{version}-{sys.implementation.cache_tag}"
+
+
+def can_fetch_patroni(version: str) -> bool:
+    """Return whether a version is a release that runs in a lab."""
+    return bool(_RELEASE.fullmatch(version)) and not is_older(version, OLDEST_PATRONI)
+
+
+async def fetch_patroni(version: str, progress: Callable[[str], None]) -> bool:
+    """Fetch a release unless it is in the cache, and return whether it was fetched.
+
+    Raises:
+        ConfigError: The version is malformed or too old.
+        UnavailableError: The download failed. Nothing is left behind.
+    """
+    if not can_fetch_patroni(version):
+        raise ConfigError(
+            f"Outlast cannot fetch Patroni {version!r}",
+            hint=f"specify a full version such as 3.0.2; the oldest is {OLDEST_PATRONI}.0",
+        )
+    folder = patroni_folder(version)
+    folder.parent.mkdir(exist_ok=True)
+    busy = f"another process is still fetching Patroni {version}"
+    async with exclusive_lock(folder.with_name(f".{folder.name}.lock"), FETCH_TIMEOUT_S, busy):
+        if folder.exists():
+            return False
+        progress(f"fetching Patroni {version} from PyPI")
+        staging = folder.with_name(f".partial-{folder.name}")
+        shutil.rmtree(staging, ignore_errors=True)
+        try:
+            await _install(version, staging)
+            staging.rename(folder)
+        except OSError as error:
+            raise UnavailableError(f"cannot install Patroni into {folder}: {error.strerror}") from None
+        finally:
+            shutil.rmtree(staging, ignore_errors=True)
+    return True
+
+
+async def _install(version: str, target: Path) -> None:
+    requirements = [f"patroni[etcd3,consul,zookeeper,raft]=={version}"]
+    requirements += _OLDER_LIBRARIES if is_older(version, "4.0.4") else ()
+    argv = [*_installer(), "--quiet", "--target", str(target), *requirements]
+    try:
+        await output_of(argv, FETCH_TIMEOUT_S, cwd=target.parent)
+    except UnavailableError as error:
+        raise UnavailableError(
+            f"cannot fetch Patroni {version} from PyPI: {error.message.rpartition('ERROR: ')[2]}",
+            hint="check the version, the network and pip's configuration",
+        ) from None
+    try:
+        await output_of([sys.executable, "-c", _IMPORTS], _IMPORT_TIMEOUT_S, cwd=target)
+    except UnavailableError as error:
+        raise UnavailableError(
+            f"Patroni {version} does not run on Python {sysconfig.get_python_version()}: {error.message}",
+            hint="install it with an older Python, and pass --bin patroni=PATH",
+        ) from None
+
+
+def _installer() -> list[str]:
+    """Return a command that installs packages for this Python, whose environment may lack pip."""
+    install = ["install", "--no-input", "--no-user", "--disable-pip-version-check"]
+    if find_spec("pip"):
+        return [sys.executable, "-m", "pip", *install]
+    if uv := shutil.which("uv"):
+        return [uv, "pip", "install", "--python", sys.executable, "--compile-bytecode"]
+    bundled = Path(sysconfig.get_path("stdlib"), "ensurepip", "_bundled")
+    for directory in (bundled, Path(sysconfig.get_config_var("WHEEL_PKG_DIR") or bundled)):
+        if wheels := sorted(directory.glob("pip-*.whl")):
+            return [sys.executable, str(wheels[-1] / "pip"), *install]
+    if pip := shutil.which("pip3") or shutil.which("pip"):
+        return [pip, "--python", sys.executable, *install]
+    raise UnavailableError("fetching Patroni requires pip or uv", hint="install one of them")

@@ -1,0 +1,126 @@
+"""Makes up for the ways in which a build of PostgreSQL differs from a distribution's."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import UnavailableError
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.model import HostFile, Stack, StackHost
+from outlast.plugins._stack.services import running
+from outlast.plugins.postgres.builds.fetch import fetch, fetched
+from outlast.plugins.postgres.builds.fetch_consent import may_fetch
+from outlast.plugins.postgres.builds.install import BUILD, PostgresInstall
+
+_SOCKET_DIRECTORY: Final = "/run/postgresql"
+"""The default of Debian's and Red Hat's builds. Other builds use /tmp."""
+_COMPRESSION: Final = r"""\b((?:wal|default_toast)_compression["']?[ \t]*[:= ][ \t]*["']?)"""
+_HBA_METHOD: Final = r"""(?m)^[ \t"'-]*(?:local|host\w*)(?:[ \t]+\S+){2,4}[ \t]+"""
+
+
+@dataclass(frozen=True, slots=True)
+class BuildFeature:
+    """Something that PostgreSQL has only if it was compiled in.
+
+    Attributes:
+        symbol: A function that such a build calls.
+        used_by: A pattern for the settings that need it.
+        substitute: What can replace the value after the pattern's first group without affecting a failover.
+    """
+
+    name: str
+    symbol: str
+    used_by: str
+    substitute: str = ""
+
+
+_FEATURES: Final = (
+    BuildFeature("LZ4", "LZ4_compress_default", rf"(?i){_COMPRESSION}lz4\b", "pglz"),
+    BuildFeature("Zstandard", "ZSTD_compress", rf"(?i){_COMPRESSION}zstd\b", "pglz"),
+    BuildFeature("ICU", "ucol_open", r"locale-provider\W+icu\b"),
+    BuildFeature("LDAP", "ldap_unbind", rf"{_HBA_METHOD}ldap\b"),
+    BuildFeature("GSSAPI", "gss_accept_sec_context", rf"{_HBA_METHOD}gss\b"),
+    BuildFeature("PAM", "pam_authenticate", rf"{_HBA_METHOD}pam\b"),
+)
+
+
+@cache
+def _contains(program: Path, text: str) -> bool:
+    return text.encode() in program.read_bytes()
+
+
+def _settings(stack: Stack, host: StackHost) -> str:
+    return "\n".join([statements(host), stack.live_settings.text if stack.live_settings else ""])
+
+
+def lacking_features(stack: Stack, postgres: PostgresInstall) -> list[BuildFeature]:
+    """Return the features that the files use and a build lacks."""
+    text = "\n".join(_settings(stack, one.host) for one in running(stack, "patroni", "postgres"))
+    server = postgres.bin_dir / "postgres"
+    return [
+        feature
+        for feature in _FEATURES
+        if re.search(feature.used_by, text) and server.is_file() and not _contains(server, feature.symbol)
+    ]
+
+
+def _essential_lack(stack: Stack, postgres: PostgresInstall) -> str:
+    names = [feature.name for feature in lacking_features(stack, postgres) if not feature.substitute]
+    return f"PostgreSQL {postgres.version} was built without {', '.join(names)}" if names else ""
+
+
+async def provide_features(stack: Stack, postgres: PostgresInstall, progress: Callable[[str], None]) -> None:
+    """Fetch a build if this one lacks a feature without a substitute, and the user agrees. Raises UnavailableError."""
+    lack, major = _essential_lack(stack, postgres), str(postgres.major)
+    if lack and not fetched(major) and await may_fetch(f"{lack}. Fetch it from conda-forge (about 40 MB)?"):
+        await fetch(major, progress)
+
+
+def require_features(stack: Stack, postgres: PostgresInstall) -> None:
+    """Raise UnavailableError if a build lacks a feature that has no substitute."""
+    if lack := _essential_lack(stack, postgres):
+        step = f"add --fetch, or run: outlast install postgresql {postgres.major}"
+        if postgres.source == BUILD or fetched(str(postgres.major)):
+            step = "pass a build that has it with --bin postgres=DIR"
+        raise UnavailableError(f"{lack}, which your files use; {step}")
+
+
+def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[LabDifference]:
+    """Replace the values that a build lacks in the lab's copies of the files, and yield a difference for each."""
+    for feature in (one for one in lacking_features(stack, postgres) if one.substitute):
+        changed = []
+        for host in stack.hosts:
+            for path, file in host.files.items():
+                host.files[path] = _substituted(file, feature)
+                changed += [file] if host.files[path] != file else []
+        if live := stack.live_settings:
+            stack.live_settings = _substituted(live, feature)
+            changed += [live] if stack.live_settings != live else []
+        for file in changed:
+            yield LabDifference(
+                file=file.origin or stack.origin,
+                yours=f"compression with {feature.name}",
+                lab=f"the lab's PostgreSQL {postgres.version} lacks it, and uses {feature.substitute}",
+                decisive=False,
+            )
+
+
+def _substituted(file: HostFile, feature: BuildFeature) -> HostFile:
+    text = re.sub(feature.used_by, rf"\g<1>{feature.substitute}", file.content.decode("latin-1"))
+    return replace(file, content=text.encode("latin-1"))
+
+
+def socket_links(stack: Stack, host: StackHost, postgres: PostgresInstall) -> dict[str, str]:
+    """Return the link that lets a build whose default socket directory is /tmp act like a distribution's."""
+    server, port = postgres.bin_dir / "postgres", host_facts(host)["port"]
+    if not port or not server.is_file() or _contains(server, _SOCKET_DIRECTORY):
+        return {}
+    usual, own = (f"{directory}/.s.PGSQL.{port}" for directory in (_SOCKET_DIRECTORY, "/tmp"))
+    # If the files state the directory, only the build's clients use their default.
+    return {own: usual} if "unix_socket_directories" in _settings(stack, host) else {usual: own}
