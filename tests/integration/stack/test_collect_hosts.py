@@ -92,7 +92,7 @@ async def test_only_the_configuration_is_copied_and_the_primary_comes_first(tmp_
         "192.0.2.1 db1  # dev=a prefix=25",
         "192.0.2.100 db-vip",
     ]
-    assert (out / "patroni-live.yml").read_text() == '{"ttl": 45}\n'
+    assert (out / "patroni-live.yml").read_text() == "ttl: 45\n"
     assert "db1 patroni: patroni 4.0.1" in (out / "versions.txt").read_text()
     assert "db1: left out /etc/keepalived/more/identity: it holds a private key" in notes
 

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
+
+import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
 from outlast.errors import ConfigError
 from outlast.history._lab_differences import LabDifference, described
@@ -51,8 +54,16 @@ async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost],
     return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
 
 
+def _as_yaml(settings: str) -> str:
+    """Return Patroni's saved JSON as ``patronictl show-config`` prints it, so that a diff of it can be read."""
+    try:
+        return str(yaml.safe_dump(json.loads(settings), sort_keys=False, width=math.inf)).strip()
+    except ValueError:
+        return settings
+
+
 async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Path) -> list[str]:
-    live = next((text for host in hosts if (text := host.facts.get("live", "").strip())), "")
+    live = _as_yaml(next((text for host in hosts if (text := host.facts.get("live", "").strip())), ""))
     functions = [host.auth_function for host in observed.hosts if host.auth_function]
     passwords = Passwords(
         [
