@@ -15,6 +15,7 @@ from outlast.plugins._stack.guest.conditions import unmet_condition
 from outlast.plugins._stack.guest.units import load_unit
 from outlast.plugins._stack.reader import read_stack
 from outlast.plugins._stack.review import review_files
+from outlast.plugins._stack.roots import tls_paths
 from outlast.plugins._stack.services import running, services_at_boot, services_of
 from outlast.plugins._stack.start_logs import is_file_at_fault
 
@@ -249,3 +250,8 @@ def test_confd_is_left_out_if_it_only_lists_checked_servers(prod, keys, is_decis
         ),
     }
     assert bool(described(read(prod, files).differences)) is is_decisive
+
+
+def test_certificates_that_only_the_live_settings_name_are_supplied(prod):
+    write(prod, {"patroni-live.yml": '{"postgresql": {"parameters": {"ssl_cert_file": "/etc/tls/a.crt"}}}'})
+    assert tls_paths(read(prod).hosts[1]) == {"/etc/tls/a.crt": False}

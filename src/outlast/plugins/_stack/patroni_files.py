@@ -8,7 +8,7 @@ from typing import Final
 from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.facts import host_facts, patroni_settings, statements
 from outlast.plugins._stack.guest.units import STOPPED
-from outlast.plugins._stack.model import DATA_FILES, Stack, StackHost
+from outlast.plugins._stack.model import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast.plugins._stack.programs import locate
 from outlast.plugins._stack.roots import included_directories
 from outlast.plugins._stack.services import HostService, list_units, running, services_of
@@ -31,6 +31,8 @@ def hold_back(stack: Stack) -> None:
     """Set Patroni's files aside. A unit that starts PostgreSQL beside Patroni waits for a reboot."""
     for patroni in running(stack, "patroni"):
         host = patroni.host
+        if stack.live_settings:  # they name certificates and directories that the host needs
+            host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
         list_units(host, STOPPED, *(one.unit.name for one in services_of(host) if one.program == "postgres"))
         data = host_facts(host)["data"].rstrip("/")
         for path in host.matching(f"{data}/*") if data else ():
