@@ -66,6 +66,7 @@ def test_a_password_gets_the_same_replacement_in_every_format(path: str, text: s
         ("a.sh", '#!/bin/sh\ncurl -u "$U:$P" x\nread -p "Password: " x\npsql --no-password postgres\n'),
         ("a.py", "connect(password=args.password)\n"),
         ("pgpool_node_id", "0\n"),
+        (".pgpass", "*:*:*:postgres:"),
         ("primary", "192.0.2.11\n"),
         ("zoo.cfg", "server.1=db1:2888:3888:participant\n"),
         ("sysctl.conf", "net.ipv4.ip_nonlocal_bind=1\n"),

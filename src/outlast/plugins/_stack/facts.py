@@ -57,6 +57,11 @@ def patroni_settings(patroni: HostService) -> dict[str, Any]:
     return with_variables(patroni.yaml(), patroni.unit.environment(patroni.host.text))
 
 
+def uses_raft(stack: Stack) -> bool:
+    """Return whether the Patroni nodes are their own DCS."""
+    return any("raft" in patroni_settings(one) for one in running(stack, "patroni"))
+
+
 def host_facts(host: StackHost) -> HostFacts:
     """Return a host's programs, and where its PostgreSQL is."""
     services = {one.program: one for one in services_of(host) if one.program}

@@ -16,7 +16,7 @@ from outlast.history._lab_differences import described
 from outlast.plugins._stack import hosts
 from outlast.plugins._stack.archive import stanza_command
 from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.facts import dynamic_settings, is_on, number
+from outlast.plugins._stack.facts import dynamic_settings, is_on, number, uses_raft
 from outlast.plugins._stack.guest.init import INSTALLED
 from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S
 from outlast.plugins._stack.model import DATA_FILES, FIRST_BOOT, Stack, StackHost
@@ -25,7 +25,7 @@ from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
 from outlast.plugins._stack.services import running, services_of
 from outlast.plugins._stack.start_logs import StartLogs
-from outlast.plugins._stack.versions.patroni_builds import INSTALLING
+from outlast.plugins._stack.versions.patroni_builds import INSTALLING, RAFT_VOTER
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.sdk import ClusterError, Program, Progress, StalledError, scaled, wait_for
 from outlast.systems._kept_probes import keeping_probes
@@ -108,8 +108,7 @@ class Installation:
                 await self._command(host, host.source(FIRST_BOOT).file, "env", _NO_WAIT, "bash", FIRST_BOOT)
             if host is first and not is_patronis:
                 await self._create_stanza(first)
-        await self._start(first, *_PROXIES)
-        await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
+        await self._start_primary(first)
         if is_patronis:
             await self._create_stanza(first)
         await self._add_application(first)
@@ -129,6 +128,17 @@ class Installation:
             (hosts.root_of(self._lab, host.name) / INSTALLING.lstrip("/")).unlink(missing_ok=True)
         for failure in await cluster.note_failing_archivers():
             self._progress(f"{failure.file}: {failure.yours}: {failure.lab}")
+
+    async def _start_primary(self, first: StackHost) -> None:
+        """With Raft, the first node needs the others for a quorum."""
+        voters = self._nodes[1:] if uses_raft(self._stack) else []
+        marks = [hosts.root_of(self._lab, host.name) / RAFT_VOTER.lstrip("/") for host in voters]
+        for mark in marks:
+            mark.touch()
+        await _together(self._start(host, *_PROXIES) for host in (first, *voters))
+        await self._wait(self._no_primary, f"{first.name} to become the primary", [first])
+        for mark in marks:
+            mark.unlink()
 
     async def _boot(self, host: StackHost) -> None:
         await self._lab.hosts[host.name].power_on()

@@ -278,6 +278,7 @@ class CollectedHost:
         for path in (str(dig(settings, "pgpass")), *usual):  # Patroni writes it
             self.files.pop(path, None)
             self._asked.add(path)
+            self.notes = [note for note in self.notes if not note.startswith(f"left out {path}:")]
 
 
 def _companions(programs: Iterable[str], listed: Iterable[str]) -> set[str]:

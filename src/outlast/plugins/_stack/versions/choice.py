@@ -11,7 +11,7 @@ from typing import Final
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.releases import is_older, version_key, version_number
 from outlast.plugins._stack import programs
-from outlast.plugins._stack.facts import patroni_settings, sync_of
+from outlast.plugins._stack.facts import sync_of, uses_raft
 from outlast.plugins._stack.model import Stack, StackHost
 from outlast.plugins._stack.section import STACK
 from outlast.plugins._stack.services import HostService, running
@@ -54,15 +54,11 @@ def _version_of(program: Path) -> str:
     return version_number(printed_by("env", f"LD_LIBRARY_PATH={programs.library_path()}", str(program), flag))
 
 
-def _needs_raft(stack: Stack) -> bool:
-    return any("raft" in patroni_settings(one) for one in running(stack, "patroni"))
-
-
 async def provide_patroni(spec: ClusterSpec, stack: Stack, progress: Callable[[str], None]) -> None:
     """Fetch the versions of Patroni that the hosts run, if the user agrees. Raises UnavailableError if that fails."""
     if "patroni" in spec.bin:
         return
-    needs_raft = _needs_raft(stack)
+    needs_raft = uses_raft(stack)
     for version in dict.fromkeys(_wanted_patroni(one.host) for one in running(stack, "patroni")):
         if installed_patroni(version, needs_raft=needs_raft) or not can_fetch_patroni(version):
             continue
@@ -88,7 +84,7 @@ class LabPrograms:
 
     def __init__(self, spec: ClusterSpec, stack: Stack, postgres: PostgresInstall) -> None:
         self.spec, self.stack, self.postgres = spec, stack, postgres
-        self._needs_raft = _needs_raft(stack)
+        self._needs_raft = uses_raft(stack)
 
     def by_host(self) -> dict[str, programs.HostPrograms]:
         """Return the builds of each host."""

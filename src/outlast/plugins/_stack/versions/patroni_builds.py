@@ -18,6 +18,8 @@ from outlast.systems.programs import printed_by
 INSTALLING: Final = "/run/outlast/installing"
 """Exists until the cluster is up. Meanwhile, the helper through which Patroni starts PostgreSQL imports only what it
 uses. Later, its start-up time is part of the downtime."""
+RAFT_VOTER: Final = "/run/outlast/raft-voter"
+"""Exists on the future standbys until the first node is the primary. They form Raft's quorum, but do not bootstrap."""
 _PATRONI: Final = f"""\
 import importlib.util, os
 if __name__ != "__main__" and os.path.exists("{INSTALLING}"):
@@ -36,6 +38,10 @@ else:
 if __name__ == "__main__":
     from patroni.watchdog import linux
     linux.LinuxWatchdogDevice = linux.TestingWatchdogDevice  # the device is a pipe
+    if os.path.exists("{RAFT_VOTER}"):
+        from patroni.dcs.raft import Raft
+        initialize = Raft.initialize
+        Raft.initialize = lambda *args, **kwargs: not os.path.exists("{RAFT_VOTER}") and initialize(*args, **kwargs)
     from patroni.__main__ import main
     raise SystemExit(main())
 """

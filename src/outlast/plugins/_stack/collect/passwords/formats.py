@@ -27,7 +27,7 @@ _FORMATS: Final = (
     ),
     (r"zoo|jaas", r'\buser_\w+\s*=\s*"(?P<secret>[^"\n]+)'),
     ("", r'^[; \t]*+"(?P<user>[^"$/*\n]++)"[ \t]+"(?P<secret>(?:""|[^"\n])++)"(?![ \t]*+(?:"[^"]|\\))'),
-    ("", r"(?:^|['\"])(?!\d+:)[\w.*-]++:(?:\d+|\*):(?:(?!\d)[\w*-]++:){1,2}(?P<secret>[^\s'\"]+)"),
+    ("", r"(?:^|['\"])(?!\d+:)[\w.*-]++:(?:\d+|\*):(?:(?!\d)[\w*-]++:){1,2}+(?P<secret>[^\s'\"]+)"),
     (
         "",
         r"(?i)\b(?:user|role)\s++\W{,2}(?P<user>\w++)[^;']{,200}?\spassword\s+E?'(?P<secret>(?:''|[^'\n])++)'",
@@ -68,6 +68,8 @@ def as_whole_file(file: SourceFile) -> Iterator[SecretPlace]:
     """Yield the text of a file that holds only a secret, as in an envdir or in /run/secrets."""
     line = file.text.rstrip()
     if not line or "\n" in line or re.match(r"#|[\w .-]++=(?:[^=]|$)(?<!\w{20}=)", line):
+        return
+    if re.search("pgpass|pcppass", file.path) and line.endswith(":"):  # an entry without a password
         return
     kind = name_kind(PurePosixPath(file.path).name)
     if not re.search(r"\s", line) and re.search(r"pass|pw|secret|token|key|cred", file.path):
