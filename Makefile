@@ -9,7 +9,7 @@ BIN    := $(VENV)/bin
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install dev systems kubernetes-programs demo lint check test test-ci test-all test-kubernetes release-check proof flakes docs pictures dist clean
+.PHONY: help install dev systems kubernetes-programs demo lint check test test-ci test-all test-kubernetes test-real release-check proof flakes docs pictures dist clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -47,7 +47,7 @@ MAIN  := tests/main_jobs tests/sim tests/oracle tests/packaging tests/contract/r
   $(patsubst %,tests/drills/test_%.py,application as_written attached clock_steps truth) \
   $(patsubst %,tests/e2e/test_%.py,balancers manual nothing_left own_data pytest_django secrets_in_settings) \
   $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page programs/test_grafana_schema raftlog/test_clients)
-APART := tests/proof tests/kubernetes tests/__pycache__
+APART := tests/proof tests/kubernetes tests/real tests/__pycache__
 EVERY := $(filter-out $(APART),$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
 LONG  := tests/e2e tests/drills
 REST  := $(LONG) $(filter-out $(PURE) $(QUICK) $(MAIN) $(LONG),$(EVERY)) $(MAIN:%=--ignore=%)
@@ -91,6 +91,12 @@ test-kubernetes: ## run drills on a local three-node Kubernetes (needs root); AL
 	@$(MAKE) --no-print-directory dev kubernetes-programs
 	@sh tools/systems.sh --kubernetes
 	@$(PYTEST) --durations 10 $(if $(ALL),,-m "not slow") tests/kubernetes
+
+test-real: ## compare labs with real clusters on machines with systemd (needs root); ARGS= passes options to pytest
+	@[ "$$(id -u)" = 0 ] || { echo "test-real: the machines need root: sudo make test-real" >&2; exit 2; }
+	@$(MAKE) --no-print-directory dev
+	@sh tools/systems.sh --real
+	@$(PYTEST) -n $(AT_ONCE) --dist loadgroup tests/real $(ARGS)
 
 release-check: dev ## run the shipped drills, suites and guides, and assess each manager; resumes where it stopped
 	@$(BIN)/python -m tools.release_check $(ARGS)

@@ -1,8 +1,9 @@
 #!/bin/sh
 # Install the Debian packages that some systems and routes need, without starting their services.
 # Also install node-postgres and the packages that check the dashboards, from npm.
-# usage: systems.sh [--kubernetes] [--list]
+# usage: systems.sh [--kubernetes | --real] [--list]
 # --kubernetes installs the packages for the tests' Kubernetes nodes instead.
+# --real installs those for the machines of tests/real, and for their labs, instead.
 # --list prints the Debian packages and installs nothing.
 # A package that cannot be installed is reported and skipped. Features that need it are then unavailable, and their
 # tests are skipped. Exit status: 1 if a package is still missing, 2 if this user or machine cannot install packages.
@@ -31,17 +32,21 @@ packages() { printf '%s\n' $PACKAGES | sed "s/MAJOR/$(postgres_major)/"; }
 
 has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null 2>&1; }
 
-for_kubernetes=
+with_npm=
 if [ "${1:-}" = --kubernetes ]; then
   shift
-  for_kubernetes=yes
   PACKAGES="postgresql-MAJOR containernetworking-plugins nftables iptables iproute2 netbase procps tini"
   # Docker's own packages provide these two, and Debian's would replace them.
   has containerd || PACKAGES="$PACKAGES containerd"
   has runc || PACKAGES="$PACKAGES runc"
-elif ! has npm; then
+elif [ "${1:-}" = --real ]; then
+  shift
+  PACKAGES="mmdebstrap debian-archive-keyring systemd-container nftables iproute2 openssh-client
+    postgresql-MAJOR postgresql-MAJOR-repmgr etcd-server haproxy keepalived pgbouncer pgbackrest"
+else
+  with_npm=yes
   # These conflict with other Node.js installations, which include npm.
-  PACKAGES="$PACKAGES nodejs npm"
+  has npm || PACKAGES="$PACKAGES nodejs npm"
 fi
 if [ "${1:-}" = --list ]; then
   packages
@@ -66,7 +71,7 @@ install_from_npm() {
   has_schema || install_schema
 }
 missing_from_npm() {
-  [ -z "$for_kubernetes" ] || return 0
+  [ -n "$with_npm" ] || return 0
   has_pg || echo "pg (npm)"
   has_schema || echo "@grafana/schema (npm)"
 }

@@ -39,6 +39,7 @@ from strangers import serve_ssh
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
+from outlast.hosts.state import runs_folder
 from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.base import Cluster
 from raftlog.testing.local_cluster import LocalCluster
@@ -85,9 +86,14 @@ def test_a_guide_works(name: str, tmp_path: Path) -> None:
 @needs("haproxy")
 def test_the_readme_works(tmp_path: Path) -> None:
     """The sample configuration stands in for the reader's. It is unsafe, so its assessment fails."""
-    shutil.copytree(ROOT / "examples/imports/compose", tmp_path, dirs_exist_ok=True)
+    shutil.copytree(ROOT / "tests/support/stacks/patroni-loose", tmp_path, dirs_exist_ok=True)
     reader = ManualReader(tmp_path, {"assessment.html": "assessment.html  # exits with 1"})
     reader.follow(examples(README))
+    (store,) = runs_folder().glob("*-assess-*")
+    assessment = outlast("report", str(store), "--json").json
+    assert [warning for warning in assessment["warnings"] if "translated" in warning] == []
+    runs = [finding["store"] for finding in assessment["findings"] if finding["status"] == "confirmed"]
+    assert {outlast("report", run, "--json").json["system"] for run in runs} == {"as-written"}
 
 
 @pytest.mark.lab

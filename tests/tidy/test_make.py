@@ -15,17 +15,18 @@ PYTEST = """#!/bin/sh
 [ "$(wc -l < calls)" != {session} ] || {does}
 """
 NEW = ("tests/a_new_directory", "tests/test_a_new_file.py")
+APART = {"tests/kubernetes", "tests/real"}
 PLACES = {
     *NEW,
     *(f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in (ROOT / "tests").rglob("test_*.py")),
-} - {"tests/kubernetes"}
+} - APART
 SESSIONS = {"test": 3, "test-ci": 5, "test-all": 7}
 
 
 def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tuple[int, list[list[str]]]:
     """Run make with a stand-in for pytest that does as told in one session; return the exit code and all calls."""
     shutil.copy(ROOT / "Makefile", folder)
-    for place in {*PLACES, "tests/kubernetes"}:
+    for place in PLACES | APART:
         path = folder / place
         path.parent.mkdir(exist_ok=True)
         path.touch() if path.suffix else path.mkdir()
@@ -60,10 +61,10 @@ def test_test_all_runs_every_test_that_is_not_slow_exactly_once(alone: bool, tmp
         assert not any(selects(call, place, slow=True, alone=alone) for call in calls), place
 
 
-def test_kubernetes_nodes_are_left_to_their_own_target(tmp_path: Path) -> None:
+def test_kubernetes_nodes_and_real_clusters_are_left_to_their_own_targets(tmp_path: Path) -> None:
     _, calls = make(tmp_path, "test", "test-all", "proof")
     assert calls
-    assert not any("tests/kubernetes" in call for call in calls)
+    assert not any(APART.intersection(call) for call in calls)
 
 
 def test_proof_runs_every_slow_test(tmp_path: Path) -> None:

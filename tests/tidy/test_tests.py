@@ -23,7 +23,11 @@ TESTS = Path(__file__).parents[1]
 FILES = sorted(TESTS.rglob("*.py"))
 SKIPS = {"skip", "skipif", "importorskip", "xfail", "SkipTest", "flaky"}
 FORBIDDEN = SKIPS | {"sleep", "sigtimedwait"}
-ALLOWED = {TESTS / "support" / "skips.py": SKIPS, TESTS / "support" / "waiting.py": {"sleep"}}
+ALLOWED = {
+    TESTS / "support" / "skips.py": SKIPS,
+    TESTS / "support" / "waiting.py": {"sleep"},
+    TESTS / "real" / "judge" / "waiting.py": {"sleep"},
+}
 
 
 def called(tree: ast.AST) -> Iterator[tuple[str, int]]:
@@ -55,6 +59,12 @@ def test_what_make_test_runs_never_skips_for_lack_of_root_or_a_debian_package() 
         if path.relative_to(TESTS).parts[0] in portable and asking.search(path.read_text())
     ]
     assert found == [], "such tests belong in tests/contract, which make test-all runs"
+
+
+def test_the_real_clusters_share_no_code_with_outlast() -> None:
+    shared = "|".join(["outlast", "raftlog", *(path.stem for path in (TESTS / "support").iterdir())])
+    importing = re.compile(rf"^\s*(from|import) ({shared})\b", re.MULTILINE)
+    assert [path.name for path in (TESTS / "real").rglob("*.py") if importing.search(path.read_text())] == []
 
 
 def test_what_is_known_to_fail_rarely_exists_and_was_counted() -> None:

@@ -1,0 +1,131 @@
+"""The failures that both sides go through. Outlast runs each as a drill, and trial.py runs it on the machines."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from judge.cluster import FIRST
+from judge.repmgr import REPMGR, rejoin_command
+
+START_S = 4
+OUTAGE_LIMIT_S = 60
+RECOVERY_S = 70
+"""How long a cluster may take to recover after the last step."""
+
+
+@dataclass(frozen=True)
+class Step:
+    """A fault, or an action, on a host.
+
+    Args:
+        kind: The name in a drill file.
+        heal_s: How long a fault lasts. None means that nobody repairs it.
+    """
+
+    kind: str
+    at_s: float = START_S
+    host: str = FIRST
+    heal_s: float | None = None
+    process: str = ""
+    command: str = ""
+
+    @property
+    def is_action(self) -> bool:
+        return self.kind in ("command", "switchover")
+
+    def entry(self) -> dict:
+        """Return the entry of a drill's timeline."""
+        entry = {"at": f"{self.at_s}s", "on": self.host, "action" if self.is_action else "fault": self.kind}
+        if self.heal_s is not None:
+            entry["heal"] = f"{self.heal_s}s"
+        if self.process:
+            entry["params"] = {"process": self.process}
+        if self.command:
+            entry["params"] = {"user": "root", "run": self.command}
+        return entry
+
+
+@dataclass(frozen=True)
+class Failure:
+    """A timeline that starts on a healthy cluster.
+
+    Args:
+        pinned: Whether one more client writes to each server, to show a split brain.
+        worst_timing: Whether the fault lands just after a round of Patroni's loop.
+        returns: Whether the first host is expected to rejoin. If so, the run ends once it has.
+        watch_s: How long the workload continues after the last step if the host does not rejoin.
+    """
+
+    name: str
+    steps: tuple[Step, ...]
+    pinned: bool = False
+    worst_timing: bool = False
+    returns: bool = True
+    watch_s: float = 10
+
+    @property
+    def duration_s(self) -> float:
+        last_s = max(step.at_s + (step.heal_s or 0) for step in self.steps)
+        return last_s + (RECOVERY_S if self.returns else self.watch_s)
+
+    def drill(self) -> dict:
+        return {
+            "name": self.name,
+            "title": self.name,
+            "workload": {"append": {"clients": {"follow": 2, "pinned": self.pinned}, "rate": "10/s"}},
+            "timeline": [step.entry() for step in self.steps],
+            "worst_timing": self.worst_timing,
+            "duration": f"{self.duration_s}s",
+            "until": "recovered" if self.returns else "duration",
+            "checks": {"acked_lost": 0, "two_writers_s": 0, "outage_s": f"{OUTAGE_LIMIT_S}s"},
+        }
+
+
+def _by_name(*failures: Failure) -> dict[str, Failure]:
+    return {failure.name: failure for failure in failures}
+
+
+def patroni_failures(unit: str, away_s: float) -> dict[str, Failure]:
+    """Return Patroni's failures. ``away_s`` must be long enough for the failover to reach the clients."""
+    stop, start = (f"systemctl {verb} {unit}" for verb in ("stop", "start"))
+    return _by_name(
+        Failure("power-off", (Step("host_power_off", heal_s=away_s),), worst_timing=True),
+        Failure("partition", (Step("net_partition", heal_s=away_s),), pinned=True, worst_timing=True),
+        Failure(
+            "kill-manager",
+            (Step("process_kill", heal_s=away_s, process="manager"),),
+            pinned=True,
+            worst_timing=True,
+        ),
+        Failure("kill-postgres", (Step("process_kill", heal_s=20, process="postgres"),), worst_timing=True),
+        Failure(
+            "stop-manager", (Step("command", command=stop), Step("command", START_S + 15, command=start))
+        ),
+        Failure("reboot", (Step("command", command="systemctl reboot"),)),
+        Failure("switchover", (Step("switchover"),)),
+    )
+
+
+def repmgr_failures(away_s: float) -> dict[str, Failure]:
+    """Return repmgr's failures. A former primary rejoins only where a step does what the runbook says."""
+    stop, start = (f"systemctl {verb} repmgrd" for verb in ("stop", "start"))
+    reboot = Step("command", command="systemctl reboot")
+    switchover = f"cd / && {REPMGR} standby switchover --siblings-follow"
+    return _by_name(
+        Failure("power-off", (Step("host_power_off", heal_s=away_s),), returns=False),
+        Failure("partition", (Step("net_partition", heal_s=away_s),), pinned=True, returns=False, watch_s=5),
+        Failure("kill-manager", (Step("process_kill", heal_s=15, process="manager"),), pinned=True),
+        Failure("kill-postgres", (Step("process_kill", process="postgres"),), returns=False, watch_s=away_s),
+        Failure(
+            "stop-manager", (Step("command", command=stop), Step("command", START_S + 15, command=start))
+        ),
+        Failure("reboot", (reboot, Step("command", START_S + away_s, command=rejoin_command("db2")))),
+        Failure("switchover", (Step("command", host="db2", command=switchover),)),
+    )
+
+
+FAILURES = {
+    "debian": patroni_failures("patroni@15-main", away_s=48),
+    "plain": patroni_failures("patroni", away_s=38),
+    "repmgr": repmgr_failures(away_s=35),
+}

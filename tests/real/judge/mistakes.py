@@ -1,0 +1,215 @@
+"""Mistakes that leave a cluster working until its next failover, which then fails or loses commits."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from judge.cluster import FIRST, PSQL, STANDBYS, RealCluster
+from judge.repmgr import REPMGR
+from judge.site import HOSTS
+
+
+@dataclass(frozen=True)
+class Mistake:
+    """A change to a healthy cluster whose primary is the first host.
+
+    Args:
+        hosts: Where the scripts run.
+        plant: The script that makes the mistake, and returns once it is in effect.
+        undo: The script that corrects it.
+        named_by: A pattern for the review's error.
+        is_shared: Whether the whole cluster has the mistake, so that the error may name any host.
+        needs_lab: Whether only a drill can show it.
+    """
+
+    name: str
+    hosts: tuple[str, ...]
+    plant: str
+    undo: str
+    named_by: str
+    is_shared: bool = False
+    needs_lab: bool = False
+
+    @contextmanager
+    def planted(self, cluster: RealCluster) -> Iterator[None]:
+        try:
+            for host in self.hosts:
+                cluster.site.run(host, self.plant)
+            yield
+        finally:
+            for host in self.hosts:
+                cluster.site.run(host, self.undo)
+
+    def is_named_in(self, errors: list[dict]) -> bool:
+        """Return whether the review's errors name the mistake and its hosts."""
+        texts = (f"{error['file']} {error['rule']} {error['summary']}" for error in errors)
+        text = " ".join(text for text in texts if re.search(self.named_by, text, re.IGNORECASE))
+        if self.is_shared:
+            return any(host in text for host in HOSTS)
+        return all(host in text for host in self.hosts)
+
+
+def _sql(statement: str, database: str = "postgres") -> str:
+    return f"{PSQL} {database} <<'END'\n{statement}\nEND\n"
+
+
+def _edit_config(setting: str) -> str:
+    return f"patronictl edit-config --force --quiet --set {setting}\n"
+
+
+def _until(condition: str) -> str:
+    return f"for _ in $(seq 60); do {condition} && break; sleep 1; done; {condition}\n"
+
+
+def _haproxy(state: str) -> str:
+    commands = ";".join(f"set server primary/{host} state {state}" for host in STANDBYS)
+    return f"""python3 - <<'END'
+import socket
+with socket.socket(socket.AF_UNIX) as admin:
+    admin.connect("/run/haproxy/admin.sock")
+    admin.sendall(b"{commands}\\n")
+    assert not admin.makefile().read().strip()
+END
+"""
+
+
+def _firewall(rules: str) -> str:
+    return f"echo 'flush ruleset; {rules}' > /etc/nftables.conf; systemctl restart nftables\n"
+
+
+_CLOSED_PORT = (
+    "table inet filter { chain input { type filter hook input priority 0; "
+    "iifname eth0 tcp dport 5432 ip saddr != 192.0.2.1 drop; }; }"
+)
+_DROP_IN = "/etc/systemd/system/patroni.service.d/harden.conf"
+_USERS = "/etc/pgbouncer/userlist.txt"
+_REPMGR_LOG = "/var/log/postgresql/repmgr.log"
+_HAS_SYNC_STANDBY = "curl -s http://localhost:8008/patroni | grep -q 'sync_state.: .sync'"
+
+PATRONI_MISTAKES = (
+    # The standbys refuse to be promoted without their watchdog.
+    Mistake("watchdog", STANDBYS, "chown root /dev/watchdog", "chown postgres /dev/watchdog", "watchdog"),
+    # pre_promote fails, which cancels every promotion.
+    Mistake(
+        "script", HOSTS, "chmod 700 /usr/local/bin/fence.sh", "chmod 755 /usr/local/bin/fence.sh", "fence.sh"
+    ),
+    # No standby can follow the new primary, so strict mode blocks its commits.
+    Mistake(
+        "firewall",
+        STANDBYS,
+        _firewall(_CLOSED_PORT) + "systemctl enable --quiet nftables",
+        _firewall("") + "systemctl disable --quiet nftables",
+        "5432",
+    ),
+    # The application's commits do not wait for a standby.
+    Mistake(
+        "role",
+        (FIRST,),
+        _sql("alter role app set synchronous_commit = off") + "systemctl restart pgbouncer",
+        _sql("alter role app reset all") + "systemctl restart pgbouncer",
+        "synchronous_commit",
+        is_shared=True,
+    ),
+    # Patroni 3 reads "quorum" as off.
+    Mistake(
+        "quorum",
+        (FIRST,),
+        _edit_config("synchronous_mode=quorum") + _until(f"! {_HAS_SYNC_STANDBY}"),
+        _edit_config("synchronous_mode=true") + _until(_HAS_SYNC_STANDBY),
+        "quorum",
+        is_shared=True,
+    ),
+    # After its next restart, Patroni no longer sees the watchdog.
+    Mistake(
+        "drop-in",
+        HOSTS,
+        f"printf '[Service]\\nPrivateDevices=yes\\n' | install -Dm 644 /dev/stdin {_DROP_IN}; systemctl daemon-reload",
+        f"rm {_DROP_IN}; systemctl daemon-reload",
+        "PrivateDevices|watchdog",
+    ),
+    # Maintenance mode was left on, and Patroni does not fail over in it.
+    Mistake(
+        "paused", (FIRST,), "patronictl pause --wait", "patronictl resume --wait", "pause", is_shared=True
+    ),
+    # The password was changed only in the database. Open streams go on, but no standby can follow a new primary.
+    Mistake(
+        "rotated-password",
+        (FIRST,),
+        _sql("""
+            select format('alter role replicator password %L', rolpassword) from pg_authid
+            where rolname = 'replicator' \\g /var/lib/postgresql/undo.sql
+            alter role replicator password 'rotated';
+        """),
+        f"{PSQL} -f /var/lib/postgresql/undo.sql; rm /var/lib/postgresql/undo.sql",
+        "password|authenticat|log in",
+        is_shared=True,
+    ),
+    # A fourth member was added and never started. The quorum is three, so etcd stops with the primary's host.
+    Mistake(
+        "ghost-etcd-member",
+        (FIRST,),
+        "etcdctl member add db4 --peer-urls=http://192.0.2.14:2380",
+        "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d, -f1)",
+        "etcd",
+        is_shared=True,
+    ),
+    # The standbys were taken out of each HAProxy for maintenance, and never put back.
+    Mistake("servers-in-maintenance", HOSTS, _haproxy("maint"), _haproxy("ready"), "maint", is_shared=True),
+    # The standbys' poolers never got the application's user.
+    Mistake(
+        "stale-userlist",
+        STANDBYS,
+        f"""sed -i 's/^"app"/"former_app"/' {_USERS}; systemctl restart pgbouncer""",
+        f"""sed -i 's/^"former_app"/"app"/' {_USERS}; systemctl restart pgbouncer""",
+        "userlist|auth_file",
+    ),
+    # Harmless on a standby, but it outlasts the promotion.
+    Mistake(
+        "read-only-standbys",
+        STANDBYS,
+        _sql("alter system set default_transaction_read_only = on; select pg_reload_conf()"),
+        _sql("alter system reset default_transaction_read_only; select pg_reload_conf()"),
+        "read.only",
+    ),
+    # The pooler turns synchronous commit off for every session.
+    Mistake(
+        "pooler-connect-query",
+        HOSTS,
+        """sed -i "s/^shop = .*/& connect_query='set synchronous_commit = off'/" /etc/pgbouncer/pgbouncer.ini
+        systemctl restart pgbouncer""",
+        "sed -i '/^shop = /s/ connect_query=.*//' /etc/pgbouncer/pgbouncer.ini; systemctl restart pgbouncer",
+        "synchronous_commit",
+    ),
+)
+
+REPMGR_MISTAKES = (
+    # A paused repmgrd does not fail over.
+    Mistake(
+        "repmgrd-paused",
+        (FIRST,),
+        f"{REPMGR} service pause",
+        f"{REPMGR} service unpause",
+        "pause",
+        is_shared=True,
+    ),
+    # logrotate made the file root's. "repmgr standby promote --log-to-file" exits if it cannot open it.
+    Mistake(
+        "unwritable-log",
+        STANDBYS,
+        f"chown root: {_REPMGR_LOG}; chmod 644 {_REPMGR_LOG}",
+        f"chown postgres: {_REPMGR_LOG}",
+        r"repmgr\.log|log_file",
+    ),
+    # The standbys were registered with priority 0, and not again after their files changed.
+    Mistake(
+        "registered-priority",
+        (FIRST,),
+        _sql("update repmgr.nodes set priority = 0 where type = 'standby'", "repmgr"),
+        _sql("update repmgr.nodes set priority = 110 - 10 * node_id", "repmgr"),
+        "priority",
+        is_shared=True,
+    ),
+)

@@ -1,0 +1,78 @@
+"""The steps that an assessment prints fix the real cluster."""
+
+import json
+import os
+import re
+from pathlib import Path
+
+import pytest
+from judge.cluster import FIRST, STANDBYS
+from judge.failures import FAILURES
+from judge.figures import RESULTS
+from judge.layouts import new_production
+from judge.trial import run_trial
+
+RTO_S = 45
+TOLERANCE_S = 5
+COMMAND = re.compile(r"On ([\w.-]+(?:, [\w.-]+)*), run as root: (.+)", re.DOTALL)
+ASSESSED_AS = {"power-off": "primary-power-off", "kill-manager": "manager-kill"}
+
+pytestmark = [pytest.mark.xdist_group("fix"), pytest.mark.timeout(4800)]
+
+
+@pytest.fixture
+def production(tmp_path):
+    """A site of its own, because the steps change it."""
+    with new_production("debian", tmp_path) as production:
+        yield production
+
+
+def assessment_of(production):
+    if saved := os.environ.get("REAL_ASSESSMENT"):
+        return json.loads(Path(saved).read_text())
+    # The default budget assumes an idle machine.
+    arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s", "--budget", "45m")
+    assessment = production.outlast.run(*arguments, timeout_s=3000).json
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    (RESULTS / "assessment.json").write_text(json.dumps(assessment, indent=2))
+    return assessment
+
+
+def follow(steps, site):
+    commands = [found for step in steps if (found := COMMAND.search(step))]
+    assert commands, f"no step has a command: {steps}"
+    for found in commands:
+        for host in found[1].split(", "):
+            site.control("on", host, "sh", "-c", found[2], timeout_s=300)
+
+
+def test_after_the_printed_steps_and_a_reboot_the_cluster_fails_over_as_predicted(production, record):
+    cluster, outlast = production.cluster, production.outlast
+    assessment = assessment_of(production)
+    fix = assessment.get("recommendation")
+    assert fix and fix["verified"], assessment.get("summary") or assessment
+
+    follow([step for change in fix["changes"] for step in change["steps"]], cluster.site)
+    for host in (*STANDBYS, FIRST):
+        cluster.wait_until_healthy()
+        cluster.site.reboot(host)
+    cluster.restore()
+    review = outlast.review(outlast.collect(cluster.site, "fixed"))
+
+    predicted = {tested["name"]: tested["outage_s"] for tested in assessment["tested_with_fix"]}
+    outcomes = {}
+    for name, assessed_as in ASSESSED_AS.items():
+        cluster.restore()
+        real = outcomes[assessed_as] = run_trial(cluster, FAILURES["debian"][name])
+        record(
+            "fix",
+            failure=name,
+            real=real.verdict,
+            real_outage_s=real.outage_s,
+            predicted_outage_s=predicted[assessed_as],
+            real_detail=real.detail,
+        )
+    for assessed_as, real in outcomes.items():
+        assert real.verdict == "pass" and real.outage_s <= RTO_S, real
+        assert real.outage_s == pytest.approx(predicted[assessed_as], abs=TOLERANCE_S), real
+    assert review == (0, [])
