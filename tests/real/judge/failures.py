@@ -36,8 +36,8 @@ class Step:
     def entry(self) -> dict:
         """Return the entry of a drill's timeline."""
         entry = {"at": f"{self.at_s}s", "on": self.host, "action" if self.is_action else "fault": self.kind}
-        if self.heal_s is not None:
-            entry["heal"] = f"{self.heal_s}s"
+        if not self.is_action:
+            entry["heal"] = "never" if self.heal_s is None else f"{self.heal_s}s"
         if self.process:
             entry["params"] = {"process": self.process}
         if self.command:

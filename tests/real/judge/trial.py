@@ -111,7 +111,8 @@ def _measure(
     cluster: RealCluster, commits: list[Commit], start: float, end: float, unrecovered: str
 ) -> Outcome:
     primaries = cluster.primaries()
-    survivor = max(primaries, key=lambda host: (len(primaries[host]), host != FIRST), default=None)
+    # In a split brain, the promoted standby has the newer timeline.
+    survivor = max(primaries, key=lambda host: host != FIRST, default=None)
     if survivor:
         stored = set(query(cluster.site, cluster.dsn(survivor), "select id from orders"))
     else:
