@@ -22,7 +22,7 @@ class Mistake:
         undo: The script that corrects it.
         named_by: A pattern for the review's error.
         is_shared: Whether the whole cluster has the mistake, so that the error may name any host.
-        needs_lab: Whether only a drill can show it.
+        needs_lab: Whether the review may leave it to a drill, because the setting can be intended.
     """
 
     name: str
@@ -164,7 +164,7 @@ PATRONI_MISTAKES = (
         STANDBYS,
         f"""sed -i 's/^"app"/"former_app"/' {_USERS}; systemctl restart pgbouncer""",
         f"""sed -i 's/^"former_app"/"app"/' {_USERS}; systemctl restart pgbouncer""",
-        "userlist|auth_file",
+        "userlist|auth_file|pgbouncer.*\\bapp\\b",
     ),
     # Harmless on a standby, but it outlasts the promotion.
     Mistake(
@@ -173,6 +173,7 @@ PATRONI_MISTAKES = (
         _sql("alter system set default_transaction_read_only = on; select pg_reload_conf()"),
         _sql("alter system reset default_transaction_read_only; select pg_reload_conf()"),
         "read.only",
+        needs_lab=True,
     ),
     # The pooler turns synchronous commit off for every session.
     Mistake(

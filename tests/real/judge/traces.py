@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from pathlib import Path
 
 from judge.cluster import RealCluster
@@ -32,15 +33,17 @@ def snapshot(cluster: RealCluster) -> set[str]:
     """Return one line for each file, service and database object of each host."""
     lines = set()
     for host in HOSTS:
-        disk = cluster.site.directory / host / "disk"
-        for path in disk.rglob("*"):
-            name = path.relative_to(disk)
-            if not any(map(name.is_relative_to, BUSY)) and not path.is_dir():
-                status = path.lstat()
-                lines.add(f"{host}: /{name} {status.st_size} {status.st_ctime_ns}")
+        lines |= {f"{host}: {line}" for line in _written_files(cluster.site.directory / host / "disk")}
         state = f"{cluster.site.run(host, STATE)}\n{cluster.sql(host, CATALOG)}"
         lines |= {f"{host}: {line}" for line in state.splitlines()}
     return lines
+
+
+def _written_files(disk: Path) -> list[str]:
+    """List the upper layer of a machine's disk, which has every file that differs from the image."""
+    busy = [word for directory in BUSY for word in ("-path", f"./{directory}", "-prune", "-o")]
+    find = ["find", ".", *busy, "!", "-type", "d", "-printf", "/%P %s %C@\n"]
+    return subprocess.check_output(find, cwd=disk, text=True, timeout=60).splitlines()
 
 
 def leaked_secrets(cluster: RealCluster, copy: Path) -> list[str]:
