@@ -87,7 +87,7 @@ _CLOSED_PORT = (
 _DROP_IN = "/etc/systemd/system/patroni.service.d/harden.conf"
 _USERS = "/etc/pgbouncer/userlist.txt"
 _REPMGR_LOG = "/var/log/postgresql/repmgr.log"
-_HAS_SYNC_STANDBY = "curl -s http://localhost:8008/patroni | grep -q 'sync_state.: .sync'"
+_HAS_SYNC_STANDBY = "curl -s http://localhost:8008/cluster | grep -q sync_standby"
 
 PATRONI_MISTAKES = (
     # The standbys refuse to be promoted without their watchdog.
@@ -113,7 +113,7 @@ PATRONI_MISTAKES = (
         "synchronous_commit",
         is_shared=True,
     ),
-    # Patroni 3 reads "quorum" as off.
+    # Patroni 3 reads "quorum" as off, so it may promote a standby that lacks commits.
     Mistake(
         "quorum",
         (FIRST,),

@@ -33,6 +33,9 @@ class PatroniCluster(RealCluster):
         self.site.wait_for(FIRST, f"curl -sf http://{FIRST}:8008/primary", "the first primary")
         for host in STANDBYS:
             self.site.run(host, f"systemctl enable --now {self.unit}")
+        # Cloning starts with a spread checkpoint, which would take minutes after the creation of a database.
+        for host in STANDBYS:
+            self.site.wait_for(host, f"curl -sf http://{host}:8008/replica", f"{host} to be cloned", 240)
         self.create_application()
         verifier = self.sql(FIRST, "select passwd from pg_shadow where usename = 'app'")
         self.secrets["APP_VERIFIER"] = verifier.rpartition("$")[2]
