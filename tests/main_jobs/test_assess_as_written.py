@@ -1,4 +1,4 @@
-"""An assessment runs the user's own files, finds what they lose, and tests a diff of them."""
+"""An assessment runs the user's own files, not a translation of them."""
 
 import shutil
 from pathlib import Path
@@ -16,21 +16,20 @@ PARTITION = "primary-partition"
 pytestmark = [pytest.mark.lab, pytest.mark.alone, pytest.mark.timeout(900), needs("haproxy")]
 
 
-def test_an_assessment_of_files_as_written_completes_with_a_tested_fix(tmp_path, monkeypatch):
+def test_an_assessment_of_files_as_written_completes(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(FILES, tmp_path / "files"))
     spec = load_cluster(".")
-    # One failure takes every stage of an assessment. The README's test runs the whole list on the same files.
+    # To be short, it tests one failure and accepts the loss, which needs no fix. Skipping failures rules out a pass.
+    # The README's test runs the whole list, and a fix, on the same files.
     others = {failure.drill.name for failure in system(spec.system).failures(spec)} - {PARTITION}
-    options = ["--no-simulate", "--json", *(f"--skip={name}" for name in sorted(others))]
+    options = ["--rpo=1000", "--no-simulate", "--json", *(f"--skip={name}" for name in sorted(others))]
 
     done = outlast("assess", "patroni.yml", "haproxy.cfg", *options, timeout_s=800)
 
     result = done.json
-    assert (done.code, result.get("verdict"), result.get("ended")) == (1, "fail", "complete"), done.out
+    assert (result.get("verdict"), result.get("ended")) == ("unknown", "complete"), done.out
     (finding,) = (finding for finding in result["findings"] if finding["kind"] == "lost_writes")
-    assert finding["status"] == "confirmed"
+    assert (finding["status"], finding["accepted"]) == ("confirmed", True)
     assert outlast("report", finding["store"], "--json").json["system"] == "as-written"
     assert [warning for warning in result["warnings"] if "translated" in warning] == []
-    diffs = {Path(change["file"]).name: change["diff"] for change in result["recommendation"]["changes"]}
-    assert "synchronous_mode" in diffs["patroni.yml"]
-    assert [(run["name"], run["acked_lost"]) for run in result["tested_with_fix"]] == [(PARTITION, 0)]
+    assert [(run["name"], run["meets_rpo"]) for run in result["tested"]] == [(PARTITION, True)]
