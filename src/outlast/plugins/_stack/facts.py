@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from outlast.plugins._deployment.patroni_releases import QUORUM_MODE
 from outlast.plugins._deployment.releases import version_key
@@ -152,7 +152,7 @@ def version_of(stack: Stack) -> int | None:
     return None
 
 
-def sync_of(stack: Stack, patroni: str | None = None) -> str:
+def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "strict", "quorum"]:
     """Return the synchronous mode, as a cluster file names it.
 
     Args:

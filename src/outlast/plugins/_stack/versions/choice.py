@@ -8,6 +8,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from pydantic import JsonValue
+
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.releases import is_older, version_key, version_number
 from outlast.plugins._stack import programs
@@ -104,7 +106,7 @@ class LabPrograms:
     def prepared(self) -> ClusterSpec:
         """Return the cluster with these versions, their differences, and the synchronous mode that they read."""
         nodes = running(self.stack, "patroni")
-        section = {**STACK.of(self.spec), "versions": self._versions()}
+        section: dict[str, JsonValue] = {**STACK.of(self.spec), "versions": {**self._versions()}}
         return replace(
             STACK.replace(self.spec, section),
             sync=sync_of(self.stack, self._patroni(nodes[0].host).version if nodes else None),
@@ -172,7 +174,7 @@ class LabPrograms:
             # The system reports another major version.
             if stated != self.postgres.version and version_key(stated)[0] == self.postgres.major:
                 yield self._mismatch("postgres", stated, self.postgres.version)
-        stated = host.versions.get(name)
+        stated = host.versions.get(name, "")
         if name == "postgres" or not stated or not version or stated == version:
             return
         mismatch = self._mismatch(name, stated, version)
