@@ -20,7 +20,7 @@ each_layout = pytest.mark.parametrize(
 @each_layout
 def test_collect_changes_nothing_and_copies_no_secret(layout, production_of):
     production = production_of(layout)
-    assert production.changes == []
+    assert production.changes == [], "\n".join(production.changes)
     assert leaked_secrets(production.cluster, production.copy) == []
 
 

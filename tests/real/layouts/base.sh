@@ -8,6 +8,7 @@ useradd -m -s /bin/bash admin
 install -d -o admin -m 700 ~admin/.ssh
 echo "$ADMIN_KEY" > ~admin/.ssh/authorized_keys
 echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin
+runuser -u admin -- sudo true  # the first use leaves a marker in the home directory
 
 install -D -m 644 /dev/stdin /usr/lib/modprobe.d/softdog.conf <<'END'
 install softdog test -e /dev/watchdog || systemd-run -q -u softdog -p Type=forking -p DefaultDependencies=no python3 /opt/softdog.py
