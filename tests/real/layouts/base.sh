@@ -14,5 +14,7 @@ install -D -m 644 /dev/stdin /usr/lib/modprobe.d/softdog.conf <<'END'
 install softdog test -e /dev/watchdog || systemd-run -q -u softdog -p Type=forking -p DefaultDependencies=no python3 /opt/softdog.py
 END
 
+python3 -c pass  # compile the stand-in's sitecustomize.py, as dpkg does for the packages' files
+
 systemctl stop etcd postgresql@15-main pgbouncer haproxy
 rm -rf /var/lib/etcd/default
