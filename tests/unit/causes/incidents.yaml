@@ -917,3 +917,21 @@ frozen-primary-wakes:
     db2: [[0.0, "standby", 1], [28.4, "primary", 2], [40.0, "primary", 2]]
   lines:
     - [28.23, 28.23, "db2", "patroni", "INFO: promoted self to leader by acquiring session lock"]
+
+standby-restores-the-old-timeline:
+  system: patroni
+  settings: {"sync": "off", "route": "pgbouncer"}
+  kinds: {}
+  end_s: 109.3
+  finding: ["recovery", "timed out after 40 s waiting for cluster as-written to become healthy; last seen: db3 is not streaming", {}]
+  cause: old-timeline-from-archive
+  faults:
+    - [23.0, 51.5, "host_power_off", "db2", {}]
+  probes:
+    db1: [[10.9, "standby", 3], [51.2, "primary", 4], [160.0, "primary", 4]]
+    db2: [[7.6, "primary", 3], [23.1, "", 0], [62.0, "standby", 4], [160.0, "standby", 4]]
+    db3: [[7.6, "standby", 3], [160.0, "standby", 3]]
+  lines:
+    - [50.5, 50.5, "db3", "patroni", "INFO: following new leader after trying and failing to obtain lock"]
+    - [56.2, 56.2, "db3", "postgresql", "[4399] LOG:  restored log file \"000000030000000000000005\" from archive"]
+    - [56.4, 160.0, "db3", "postgresql", "[4399] LOG:  new timeline 4 forked off current database system timeline 3 before current recovery point 0/6000000"]

@@ -8,6 +8,7 @@ changes:
   no-synchronous-candidate: [sync_standbys]
   rewind-failed: [wal_keep_size]
   synchronous-standby-wait: [wal_sender_timeout]
+  old-timeline-from-archive: [wal_retrieve_retry_interval]
   timeline-forked: [use_pg_rewind, wal_log_hints]
   member-slot-dropped: [member_slots_ttl]
   wal-removed: [use_slots, wal_keep_size]
@@ -271,6 +272,25 @@ rules:
           Patroni then erases the data directory without asking. Commits that exist only on that node are lost for good.
         unless: {patroni.postgresql.remove_data_directory_on_rewind_failure: 'on'}
     permanent: true
+
+  - id: old-timeline-from-archive
+    explains: [node-behind]
+    cause: >-
+      Before the standby {node} had switched to the new timeline, its restore_command fetched WAL that the former
+      primary archived after the failover. Patroni had already decided not to rewind it.
+    when:
+      - {log: postgresql, node: subject, at: until-end, match: 'restored log file "[0-9A-F]{24}" from archive'}
+      - {log: postgresql, node: subject, at: until-end, match: 'forked off current database system timeline'}
+      - {log: patroni, node: subject, at: until-end, match: 'following (new|a different) leader'}
+    unless:
+      - {log: patroni, node: subject, at: until-end, match: 'running pg_rewind|reinitializing due to diverged timelines'}
+    remedy:
+      - text: >-
+          Reseed the node. To make this rarer, lower wal_retrieve_retry_interval, for which a standby waits before it
+          looks for the new timeline again.
+        risk: A standby that cannot stream runs restore_command and reconnects more often.
+    permanent: true
+    permanent_after_s: 3
 
   - id: member-slot-dropped
     explains: [node-behind, stale-reads]

@@ -22,6 +22,7 @@ FASTEST: Final = settings.TIMINGS["fast"]
 ELECTION_S: Final = 2
 """A candidate waits this long for the dead leader's REST API, so no outage is shorter than ttl plus this."""
 DEFAULT_LAG_BYTES: Final = 1_048_576
+RETRIEVE_RETRY_MS: Final = 500
 _SLOT_RISK: Final = "That can fill its disk unless you set max_slot_wal_keep_size."
 _QUORUM_RISK: Final = (
     "Patroni's quorum commit can still lose committed writes: see the drills quorum-stale-standby and "
@@ -92,6 +93,9 @@ class PatroniRemedies(RemedyCatalog):
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield pg_rewind, slots, and a new clone as the last resort."""
+        if self.is_caused_by("old-timeline-from-archive"):
+            yield from self._quicker_timeline_switch()
+            return
         if self.is_caused_by("member-slot-dropped"):
             cost = f"The primary retains WAL for an absent member for that long. {_SLOT_RISK}"
             yield Remedy({"patroni.member_slots_ttl": max(1800, 2 * math.ceil(self.longest_fault_s()))}, cost)
@@ -255,6 +259,15 @@ class PatroniRemedies(RemedyCatalog):
                 {"patroni.failsafe_mode": True},
                 "While etcd is down, the primary still demotes itself unless it can reach the REST API of every "
                 "other member.",
+            )
+
+    def _quicker_timeline_switch(self) -> Iterator[Remedy]:
+        if self._amount("wal_retrieve_retry_interval", "5s", "ms") > RETRIEVE_RETRY_MS:
+            yield self.parameter(
+                "wal_retrieve_retry_interval",
+                f"{RETRIEVE_RETRY_MS}ms",
+                "A standby that cannot stream runs restore_command and reconnects twice a second. A former primary "
+                "that archives its WAL within that time after a promotion can still strand a standby.",
             )
 
     def _no_restart(self) -> Remedy:
