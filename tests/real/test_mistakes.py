@@ -1,12 +1,9 @@
 """No mistake on a running cluster passes."""
 
 import pytest
-from judge.command import lab_outcome
-from judge.failures import FAILURES
 from judge.mistakes import PATRONI_MISTAKES, REPMGR_MISTAKES
 
 MISTAKES = {"hardened": PATRONI_MISTAKES, "repmgr": REPMGR_MISTAKES}
-POWER_OFF = {"hardened": FAILURES["plain"]["power-off"], "repmgr": FAILURES["repmgr"]["power-off"]}
 
 
 @pytest.mark.xdist_group("hardened")
@@ -31,20 +28,12 @@ def test_a_mistake_does_not_pass(layout, mistake, production_of, record):
         copy = outlast.collect(cluster.site, mistake.name)
     code, errors = outlast.review(copy)
     is_named = code == 1 and mistake.is_named_in(errors)
-    lab = None
-    if mistake.needs_lab and not is_named:
-        with outlast.drilling(copy, POWER_OFF[layout]) as drill:
-            lab = lab_outcome(drill.reply(timeout_s=600))
     record(
         "mistakes",
         layout=layout,
         mistake=mistake.name,
         review_exit=code,
         named=is_named,
-        lab=lab and lab.verdict,
         review_detail=[error["summary"] for error in errors],
     )
-    if lab:
-        assert lab.verdict in ("fail", "unknown"), lab
-    else:
-        assert is_named, f"the review exited with {code}, and its errors are {errors}"
+    assert is_named, f"the review exited with {code}, and its errors are {errors}"

@@ -42,6 +42,8 @@ NOT_RUN = {
     "outlast drill primary-partition --set sync=off -- python manage.py": "it needs the reader's project",
     "outlast collect": "it needs hosts to read; tests/e2e/test_collect.py tests it",
     "outlast install keepalived": "it needs apt's package lists, and would change the shared cache",
+    "outlast install postgresql-common": "it needs apt's package lists, and would change the shared cache",
+    "outlast assess my-cluster --bin": "it needs the reader's builds; tests/unit/stack/test_versions.py tests --bin",
     "outlast drill by-hand": "it waits for someone to break the cluster; tests/drills/test_attached.py tests it",
 }
 """Commands that no test takes from a page, by how they begin, with the reason."""

@@ -22,7 +22,6 @@ class Mistake:
         undo: The script that corrects it.
         named_by: A pattern for the review's error.
         is_shared: Whether the whole cluster has the mistake, so that the error may name any host.
-        needs_lab: Whether the review may leave it to a drill, because the setting can be intended.
     """
 
     name: str
@@ -31,7 +30,6 @@ class Mistake:
     undo: str
     named_by: str
     is_shared: bool = False
-    needs_lab: bool = False
 
     @contextmanager
     def planted(self, cluster: RealCluster) -> Iterator[None]:
@@ -173,7 +171,6 @@ PATRONI_MISTAKES = (
         _sql("alter system set default_transaction_read_only = on; select pg_reload_conf()"),
         _sql("alter system reset default_transaction_read_only; select pg_reload_conf()"),
         "read.only",
-        needs_lab=True,
     ),
     # The pooler turns synchronous commit off for every session.
     Mistake(

@@ -100,6 +100,11 @@ FENCE = "/usr/local/bin/fence.sh"
             ["error standbys-too-far-behind db1"],
         ),
         ([("db3", "server", "settings", "fsync", "off")], ["error running-not-durable db3"]),
+        (
+            [("db3", "server", "settings", "default_transaction_read_only", "on")],
+            ["error read-only-by-default db3"],
+        ),
+        ([("db2", "pooler_commit_modes", {"shop": "off"})], ["error pooler-not-durable db2"]),
         ([role("off")], ["error role-not-durable db1"]),
         ([role("local", "")], ["error role-not-durable db1"]),
         ([role("local"), ASYNCHRONOUS], []),

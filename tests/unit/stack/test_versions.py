@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from program import outlast_in_process
+from skips import cannot
 
 from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
@@ -202,8 +203,7 @@ def test_a_build_that_cannot_be_honoured_is_refused():
 
 
 def test_raft_names_its_module_before_a_lab_starts():
-    if bundled_patroni().has_raft:
-        pytest.skip("pysyncobj is installed")
+    cannot("pysyncobj is installed" if bundled_patroni().has_raft else None)
     edit("etcd3:\n  hosts: db1:2379,db2:2379,db3:2379", "raft: {self_addr: 'db1:5010'}")
     reason = system("as-written").unavailable_reason(load_cluster("site"))
     assert f"pysyncobj; add --fetch, or run: outlast install patroni {bundled_patroni().version}" in reason

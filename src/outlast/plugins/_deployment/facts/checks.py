@@ -174,6 +174,9 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
         return
     if server.is_standby and not server.is_receiving:
         yield FactProblem("standby-not-streaming", host.name)
+    is_barred = host.manager is not None and bool(host.manager.barred_by)
+    if server.settings.get("default_transaction_read_only") == "on" and not is_barred:
+        yield FactProblem("read-only-by-default", host.name)
     if server.is_replay_paused:
         yield FactProblem("replay-paused", host.name)
     if server.free_bytes is not None and server.free_bytes < FREE_BYTES_MIN:
@@ -219,10 +222,13 @@ def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
 
 
 def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    if (server := host.server) is None or (host.manager and host.manager.is_witness):
-        return
     primaries = [one.server for one in hosts if one.server and _is_primary(one)]
     is_synchronous = any(one.settings.get("synchronous_standby_names") for one in primaries)
+    for database, value in host.pooler_commit_modes.items():
+        if weakens_commits(value, is_synchronous=is_synchronous):
+            yield FactProblem("pooler-not-durable", host.name, {"database": database, "value": value})
+    if (server := host.server) is None or (host.manager and host.manager.is_witness):
+        return
     for name, value in server.settings.items():
         is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)
         if is_weak or (name, value) == ("fsync", "off"):

@@ -32,20 +32,20 @@ sys.stdout.buffer.write(answer.read())' "$@"
 }
 """
 _TLS_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl")
-_READ_ONLY: Final = "-c default_transaction_read_only=on -c statement_timeout=5s -c search_path=pg_catalog"
+_SESSION: Final = "-c statement_timeout=5s -c search_path=pg_catalog"
 
 
-def psql(host: LiveHost, login: Mapping[str, str], *, read_only: bool = True) -> str:
+def psql(host: LiveHost, login: Mapping[str, str], *, is_sql: bool = True) -> str:
     """Return the start of a psql command. The password goes into its environment.
 
     Args:
         login: libpq's options.
-        read_only: False for a replication connection or PgBouncer's console, which take no such option.
+        is_sql: False for a replication connection or PgBouncer's console, which take no SQL settings.
     """
     options = {"connect_timeout": "3", **login, "application_name": "outlast"}
     password = options.pop("password", "")
     options.pop("sslpassword", None)
-    options |= {"options": _READ_ONLY} if read_only else {}
+    options |= {"options": _SESSION} if is_sql else {}
     quoted = (value.replace("\\", "\\\\").replace("'", "\\'") for value in options.values())
     conninfo = " ".join(f"{name}='{value}'" for name, value in zip(options, quoted, strict=True))
     postgres = host.service("postgres")

@@ -122,9 +122,8 @@ async def observe_repmgr(host: LiveHost, repmgrd: LiveService) -> ManagerAnswer:
     """Record what repmgr's tables and shared memory hold about this node."""
     subject = "repmgr's own status"
     own = connection_options(repmgrd.settings.get("conninfo", "").replace("''", "'"))
-    if (
-        records := await repmgrd.ask(subject, f'record fact status; {psql(host, own)} -c "$1"', [_REPMGR])
-    ) is None:
+    script = f"record fact status; {psql(host, own)} -c 'BEGIN READ ONLY' -c \"$1\""
+    if (records := await repmgrd.ask(subject, script, [_REPMGR])) is None:
         return ManagerAnswer()
     status = parsed(records["fact"].get("status"))
     nodes = [one for one in dig(status, "nodes") or () if isinstance(one, dict)]

@@ -238,6 +238,7 @@ class ObservedHost:
         virtual_addresses: Those that its keepalived may hold.
         unlike_pooler_users: The users whom the primary's PgBouncer lists, and this one's lacks or lists with
             another password.
+        pooler_commit_modes: The values of synchronous_commit that PgBouncer's ``connect_query`` sets, by database.
         unobserved: What could not be observed.
     """
 
@@ -256,6 +257,7 @@ class ObservedHost:
     quorum: QuorumFact | None = None
     disabled_routes: list[DisabledRoute] = field(default_factory=list)
     unlike_pooler_users: list[str] = field(default_factory=list)
+    pooler_commit_modes: dict[str, str] = field(default_factory=dict)
     unobserved: list[str] = field(default_factory=list)
 
     def runs(self, *programs: str) -> bool:

@@ -97,7 +97,7 @@ async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: S
     resolved = (await ask(source.access, _RESOLVE, names))["address"]
     tried = list(_reachable(source, logins, hosts, resolved))
     script = "".join(
-        f"record error {index}; {psql(source, login.options, read_only=login.purpose != 'replication')}"
+        f"record error {index}; {psql(source, login.options, is_sql=login.purpose != 'replication')}"
         f" -c {'IDENTIFY_SYSTEM' if login.purpose == 'replication' else 'SELECT'} 2>&1 >/dev/null"
         " && record worked " + f"{index}\n"
         for index, (_, login) in enumerate(tried)

@@ -91,6 +91,7 @@ _USES: Final[Mapping[str, Any]] = {
 _KEY_FILE: Final = re.compile(
     r"""(?im)^[\s-]*([\w-]*(?:(?:cert|key|ca|auth)[_-]?file|cert|key))\s*[:=]\s*['"]?(/[\w./@-]+)"""
 )
+_LOG_SETTINGS: Final = {"repmgrd": "log_file", "pgbouncer": "pgbouncer.logfile"}
 _PATRONI_PROGRAMS: Final = ("postgres", "pg_ctl", "pg_controldata", "pg_isready")
 
 
@@ -232,6 +233,7 @@ def _configured_files(
         yield _Question("key" if name == "ssl_key_file" else "read", path, name)
         if "cert" in name.lower():
             yield _Question("certificate", path, name)
+    yield from _logs(service, settings)
     if program == "patroni":
         section = service.document.get("postgresql")
         yield _Question(
@@ -241,6 +243,18 @@ def _configured_files(
             yield from (
                 _Question("run", posixpath.join(str(directory), one), "bin_dir") for one in _PATRONI_PROGRAMS
             )
+
+
+def _logs(service: LiveService, server_settings: Mapping[str, str]) -> Iterator[_Question]:
+    """A program exits if it cannot open its log. For repmgr, that includes the command that promotes."""
+    program = service.fact.program
+    if program == "postgres" and server_settings.get("logging_collector") == "on":
+        directory = posixpath.join(service.directory, server_settings.get("log_directory", ""))
+        yield _Question("write", directory, "log_directory")
+    elif program == "patroni" and (stated := dig(service.document, "log", "dir")):
+        yield _Question("write", posixpath.join(service.directory, str(stated), "patroni.log"), "log.dir")
+    elif (name := _LOG_SETTINGS.get(program)) and service.settings.get(name, "").startswith("/"):
+        yield _Question("write", service.settings[name], name.rpartition(".")[2])
 
 
 async def observe_watchdog(host: LiveHost, patroni: LiveService) -> None:

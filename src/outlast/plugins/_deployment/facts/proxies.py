@@ -58,13 +58,19 @@ async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
 async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
     """Record the databases that are paused or disabled. PgBouncer's own user needs no password on its socket."""
     subject, settings = "the state of PgBouncer's databases", pgbouncer.settings
+    for name, value in settings.items():
+        found = re.search(r"(?i)\bconnect_query\b.*\bsynchronous_commit(?:\s+to\s|\s*=)[\s']*(\w+)", value)
+        if found and name.startswith("databases."):
+            host.facts.pooler_commit_modes[printable(name.partition(".")[2])] = printable(found[1])
     login = {
         "host": settings.get("pgbouncer.unix_socket_dir", "/tmp"),
         "port": settings.get("pgbouncer.listen_port", "6432"),
         "user": "pgbouncer",
         "dbname": "pgbouncer",
     }
-    show = f"record fact table; {psql(host, login, read_only=False)} --csv -P tuples_only=off -c 'SHOW DATABASES'"
+    show = (
+        f"record fact table; {psql(host, login, is_sql=False)} --csv -P tuples_only=off -c 'SHOW DATABASES'"
+    )
     records = await pgbouncer.ask(subject, show)
     if not (rows := _rows(records["fact"].get("table", "") if records else "")):
         host.facts.unobserved.append(subject)

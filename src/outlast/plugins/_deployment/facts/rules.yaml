@@ -149,6 +149,12 @@ replay-paused:
   summary: WAL replay is paused on {host}
   consequence: The standby must replay all that it has received before it can take writes.
   correction: "On {host}, run: SELECT pg_wal_replay_resume();"
+read-only-by-default:
+  severity: error
+  bars_promotion: true
+  summary: PostgreSQL on {host} runs with default_transaction_read_only = on
+  consequence: That outlasts a promotion, so this node refuses writes as the primary.
+  correction: Remove the setting, and reload PostgreSQL. A standby is read-only without it.
 replay-lag:
   severity: warning
   summary: "{other} replays {seconds} s behind the primary {host}"
@@ -195,6 +201,11 @@ role-not-durable:
   summary: On {host}, {owner} has synchronous_commit = {value}
   consequence: Those commits are acknowledged before they are safe, so a failover can lose them.
   correction: "Unless that is intended, run: ALTER {scope} RESET synchronous_commit; Then renew the open sessions."
+pooler-not-durable:
+  severity: error
+  summary: PgBouncer on {host} sets synchronous_commit = {value} for the database {database}
+  consequence: Those commits are acknowledged before they are safe, so a failover can lose them.
+  correction: Unless that is intended, remove it from connect_query, and restart PgBouncer.
 haproxy-route-disabled:
   severity: error
   summary: The running HAProxy on {host} has the server {name} in the state {state}

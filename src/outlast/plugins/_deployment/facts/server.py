@@ -1,4 +1,4 @@
-"""Asks a host's PostgreSQL about its settings, replication, archiver and slots, in read-only sessions."""
+"""Asks a host's PostgreSQL about its settings, replication, archiver and slots, in read-only transactions."""
 
 from __future__ import annotations
 
@@ -26,10 +26,12 @@ SELECT json_build_object(
     SELECT json_object_agg(name, setting) FROM pg_settings
     WHERE source NOT IN ('user', 'database', 'database user', 'global') AND name IN (
       'fsync', 'full_page_writes', 'synchronous_commit', 'synchronous_standby_names', 'wal_log_hints',
-      'data_checksums', 'archive_mode', 'recovery_min_apply_delay', 'shared_preload_libraries')),
+      'data_checksums', 'archive_mode', 'recovery_min_apply_delay', 'shared_preload_libraries',
+      'default_transaction_read_only')),
   'named', (
     SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN (
       'config_file', 'hba_file', 'ident_file', 'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file',
+      'logging_collector', 'log_directory',
       'archive_command', 'restore_command', 'archive_cleanup_command', 'recovery_end_command')),
   'role_settings', array(
     SELECT json_build_object('role', coalesce(rolname, ''), 'database', coalesce(datname, ''),
@@ -126,7 +128,7 @@ class ServerSession:
         ]
         script = " ||\n".join([*(f"{{ {one}; }}" for one in commands), "answer="])
         records = await self._postgres.ask(
-            subject, f'{script}\nrecord fact answer; printf %s "$answer"', [query]
+            subject, f'{script}\nrecord fact answer; printf %s "$answer"', [f"BEGIN READ ONLY;{query}"]
         )
         return records["fact"].get("answer", "") if records else ""
 
