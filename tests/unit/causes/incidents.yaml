@@ -935,3 +935,39 @@ standby-restores-the-old-timeline:
     - [50.5, 50.5, "db3", "patroni", "INFO: following new leader after trying and failing to obtain lock"]
     - [56.2, 56.2, "db3", "postgresql", "[4399] LOG:  restored log file \"000000030000000000000005\" from archive"]
     - [56.4, 160.0, "db3", "postgresql", "[4399] LOG:  new timeline 4 forked off current database system timeline 3 before current recovery point 0/6000000"]
+
+virtual-address-after-a-brief-partition:
+  system: patroni
+  settings: {"sync": "off", "route": "pgbouncer"}
+  kinds: {}
+  end_s: 62.0
+  finding: ["outage", "at least 57.2 s of downtime after net_partition on db1", {"from_s": 4.8, "until_s": 62.0}]
+  cause: virtual-ip-not-announced
+  faults:
+    - [2.1, 7.1, "net_partition", "db1", {}]
+  probes:
+    db1: [[-0.5, "primary", 2], [62.0, "primary", 2]]
+    db2: [[-0.5, "standby", 2], [62.0, "standby", 2]]
+  lines:
+    - [4.8, 4.8, "db2", "keepalived", "(database) Entering MASTER STATE"]
+    - [6.8, 61.9, "", "client", "not sent: no connection within 2 s"]
+    - [7.2, 7.2, "db2", "keepalived", "(database) Master received advert from 192.0.2.11 with higher priority 103, ours 102"]
+    - [7.2, 7.2, "db2", "keepalived", "(database) Entering BACKUP STATE"]
+
+former-primary-takes-the-key-back:
+  system: patroni
+  settings: {"sync": "on", "version.Patroni": "3.0.2"}
+  kinds: {}
+  end_s: 72.0
+  finding: ["lost_writes", "31 of 1,077 committed writes were lost", {}]
+  write: [34.6, "db2", 3]
+  cause: leader-key-overwritten
+  faults:
+    - [2.1, 35.4, "net_partition", "db1", {}]
+  probes:
+    db1: [[-0.5, "primary", 2], [18.0, "", 0], [29.5, "standby", 2], [39.9, "primary", 4], [72.0, "primary", 4]]
+    db2: [[-0.5, "standby", 2], [34.6, "primary", 3], [36.0, "", 0]]
+  lines:
+    - [33.6, 33.6, "db2", "patroni", "INFO: promoted self to leader by acquiring session lock"]
+    - [35.9, 35.9, "db2", "patroni", "INFO: demoting self because I do not have the lock and I was a leader"]
+    - [39.1, 39.1, "db1", "patroni", "INFO: promoted self to leader because I had the session lock"]

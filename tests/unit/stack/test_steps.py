@@ -7,12 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from outlast.config import load_cluster
 from outlast.plugins._stack.model import StackHost
 from outlast.plugins._stack.reader import describe
 from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command, script_steps
 from outlast.plugins._stack.steps.shell import WORK_DIRECTORY
 from outlast.plugins._stack.translation import changes_of
 from outlast.sdk import ClusterSpec
+from outlast.systems.assessment import _REVIEW_KEY
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 ON_HOSTS = re.compile(r"On ([\w, -]+), run as root: (.*)", re.DOTALL)
@@ -133,3 +135,10 @@ def test_a_proxy_checks_its_file_before_it_is_reloaded() -> None:
         "systemctl reload haproxy"
     )
     assert commands.index("+server_login_retry = 3") < commands.index("systemctl reload pgbouncer")
+
+
+def test_a_virtual_address_that_was_not_announced_is_fixed_in_keepalived():
+    example = Path(__file__).parents[3] / "examples/patroni-keepalived"
+    changes = changes_of(load_cluster(example), {f"{_REVIEW_KEY}.virtual-ip-not-announced": "corrected"})
+    assert [change.diff.count("+    garp_master_refresh 2\n") for change in changes] == [1, 1, 1]
+    assert any("systemctl reload keepalived" in step for change in changes for step in change.steps)

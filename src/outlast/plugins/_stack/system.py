@@ -63,8 +63,12 @@ from outlast.systems.builds import own_program
 from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
 
-_SOCKET = "socket-in-data-directory"
-"""Both a rule of the review and a cause."""
+_CORRECTION_COSTS = {
+    "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
+    "PostgreSQL's restart.",
+    "virtual-ip-not-announced": "The holder of the virtual address broadcasts ARP messages every 2 s.",
+}
+"""By the name that a rule of the review shares with a cause."""
 
 
 class AsWrittenSystem(System[StackCluster]):
@@ -195,8 +199,11 @@ class AsWrittenSystem(System[StackCluster]):
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
-        cost = "Local clients must use the new socket directory, and writes pause for PostgreSQL's restart."
-        proved = [Remedy({f"{_REVIEW_KEY}.{_SOCKET}": "corrected"}, cost)] * (_SOCKET in symptom.causes)
+        proved = [
+            Remedy({f"{_REVIEW_KEY}.{rule}": "corrected"}, cost)
+            for rule, cost in _CORRECTION_COSTS.items()
+            if rule in symptom.causes
+        ]
         remedies = system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
         stack = stack_of(spec)
         return (*proved, *(remedy for remedy in remedies if is_usable(remedy, stack)))

@@ -23,6 +23,21 @@ steps:
   election: {log: patroni, node: other, match: 'promoted self to leader'}
 
 rules:
+  - id: leader-key-overwritten
+    explains: [lost-writes, two-writers]
+    settings: {version.Patroni: '2\..*|3\.0\.[012]'}
+    cause: >-
+      The former primary took the leader key back from its successor, which then demoted itself. Before 3.0.3, Patroni
+      renews that key in etcd3 without checking who holds it.
+    when:
+      - {log: patroni, node: subject, at: until-end, match: 'promoted self to leader by acquiring session lock'}
+      - {log: patroni, node: subject, at: until-end, match: 'demoting self because I do not have the lock and I was a leader'}
+      - {log: patroni, node: other, at: until-end, match: 'promoted self to leader because I had the session lock'}
+    remedy:
+      - text: Upgrade to Patroni 3.0.3 or later.
+        risk: Restarting Patroni on the primary takes a switchover.
+    permanent: true
+
   - id: disk-full-restarted-in-place
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]

@@ -28,6 +28,14 @@ rules:
     summary: "Patroni {version} ignores {setting}"
     consequence: "{effect}"
     correction: "{step}"
+  patroni-overwrites-leader-key:
+    severity: warning
+    rollout: ""
+    summary: With etcd3, Patroni {version} renews the leader key without checking who holds it
+    consequence: >-
+      A primary that returns from a partition or a freeze just after a failover can take the key back. The commits on
+      its successor are then lost, even in synchronous mode.
+    correction: Upgrade to Patroni 3.0.3 or later.
   patroni-needs-upgrade:
     severity: error
     rollout: ""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from outlast.plugins._deployment.patroni_releases import DYNAMIC_SETTINGS, NODE_SETTINGS, VersionedSetting
-from outlast.plugins._deployment.releases import version_key
+from outlast.plugins._deployment.releases import is_older, version_key
 from outlast.plugins.patroni._review.keys import DYNAMIC
 from outlast.plugins.postgres._review.model import FileReview, FileSettings
 
@@ -37,8 +37,10 @@ def check_versions(review: FileReview) -> None:
     for file in review.of("patroni"):
         if not live:
             _check(review, file, DYNAMIC_SETTINGS, oldest, f"{DYNAMIC}.")
-        if file.host in versions:
-            _check(review, file, NODE_SETTINGS, versions[file.host])
+        if version := versions.get(file.host):
+            _check(review, file, NODE_SETTINGS, version)
+            if file["etcd3"] and is_older(version, "3.0.3"):
+                review.add("patroni-overwrites-leader-key", file["etcd3"], version=version)
 
 
 def _check(

@@ -609,6 +609,11 @@ rules:
     <<: *late
     in: keepalived
     when: {advert_int: *slow}
+  virtual-ip-not-announced:
+    severity: note
+    summary: garp_master_refresh is not set, so the virtual address is announced only when it moves
+    consequence: After a brief partition between the hosts, clients can keep sending to a host that has given it up.
+    correction: Set garp_master_refresh 2.
   keepalived-peer:
     severity: warning
     summary: unicast_peer lacks {host}

@@ -124,6 +124,24 @@ rules:
     permanent: true
     permanent_after_s: 10
 
+  - id: virtual-ip-not-announced
+    explains: [outage]
+    cause: >-
+      During the partition, a second host took the virtual IP and announced it. It gave the address up afterwards, and
+      the clients got no answer, because nothing announced the remaining holder; {outcome}.
+    when:
+      - {log: fault, at: until-end, match: '^net_partition'}
+      - {log: keepalived, at: until-end, match: 'Master received advert from \S+ with higher priority'}
+      - {log: client, at: second-half, lasting: true, match: 'no connection within'}
+    unless:
+      - {log: fault, at: second-half, match: '^(net_|host_)'}
+      - {log: keepalived, at: second-half, match: 'Entering MASTER STATE'}
+    quote:
+      - {log: keepalived, match: 'Entering (MASTER|BACKUP) STATE'}
+    remedy:
+      - text: In keepalived's vrrp_instance, set garp_master_refresh 2.
+        risk: The holder of the address broadcasts ARP messages every 2 s.
+
   - id: pooler-kept-sessions
     explains: [outage]
     facts: [slow-route]
