@@ -83,6 +83,8 @@ _CLOSED_PORT = (
     "iifname eth0 tcp dport 5432 ip saddr != 192.0.2.1 drop; }; }"
 )
 _DROP_IN = "/etc/systemd/system/patroni.service.d/harden.conf"
+_KEEPALIVED = "/etc/keepalived/keepalived.conf"
+_WAL = "/var/lib/postgresql/15/main/pg_wal"
 _USERS = "/etc/pgbouncer/userlist.txt"
 _REPMGR_LOG = "/var/log/postgresql/repmgr.log"
 _HAS_SYNC_STANDBY = "curl -s http://localhost:8008/cluster | grep -q sync_standby"
@@ -172,6 +174,16 @@ PATRONI_MISTAKES = (
         _sql("alter system reset default_transaction_read_only; select pg_reload_conf()"),
         "read.only",
     ),
+    # The standbys' keepalived cannot take the virtual address, because its check always fails.
+    Mistake(
+        "failing-vrrp-check",
+        STANDBYS,
+        f"sed -i 's/killall -0 haproxy/killall -0 balancer/' {_KEEPALIVED}; systemctl restart keepalived; sleep 6",
+        f"sed -i 's/killall -0 balancer/killall -0 haproxy/' {_KEEPALIVED}; systemctl restart keepalived; sleep 6",
+        "keepalived.*FAULT",
+    ),
+    # A promotion cannot write the new timeline's history.
+    Mistake("unwritable-wal", STANDBYS, f"chown root {_WAL}", f"chown postgres {_WAL}", "pg_wal"),
     # The pooler turns synchronous commit off for every session.
     Mistake(
         "pooler-connect-query",

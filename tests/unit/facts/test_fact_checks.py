@@ -105,6 +105,17 @@ FENCE = "/usr/local/bin/fence.sh"
             ["error read-only-by-default db3"],
         ),
         ([("db2", "pooler_commit_modes", {"shop": "off"})], ["error pooler-not-durable db2"]),
+        (
+            [
+                ("db1", "manager", "is_synchronous", True),
+                *(("db1", "server", "standbys", host, "sync_state", "async") for host in ("db2", "db3")),
+            ],
+            ["error sync-not-in-force db1"],
+        ),
+        ([("db1", "manager", "is_synchronous", True)], []),
+        ([("db2", "faulted_instances", ["database"])], ["error keepalived-in-fault db2"]),
+        ([("db2", "dead_backends", ["primary"])], ["error haproxy-backend-down db2"]),
+        ([("db1", "unlogged_table", "shop.carts")], ["warning unlogged-table db1"]),
         ([role("off")], ["error role-not-durable db1"]),
         ([role("local", "")], ["error role-not-durable db1"]),
         ([role("local"), ASYNCHRONOUS], []),
@@ -202,3 +213,28 @@ def test_the_workload_takes_the_role_that_weakens_its_commits(collected):
 def test_each_unobserved_subject_is_named_once(collected):
     prod = collected(*((host, "unobserved", ["etcd's members"]) for host in ("db1", "db3")))
     assert facts_of(load_cluster(prod))["unobserved"] == "etcd's members (db1, db3)"
+
+
+@pytest.mark.parametrize(("name", "text"), [("facts.json", '{"hosts": ['), ("versions.txt", "db1 patroni 3")])
+def test_a_damaged_file_does_not_leave_a_clean_review(collected, name, text):
+    prod = collected()
+    (prod / name).write_text(text)
+    review = outlast_in_process("assess", str(prod), "--review-only")
+    assert review.code == 64 and name in review.err
+
+
+def test_a_configuration_directory_is_read_as_patroni_merges_it(collected):
+    prod = collected()
+    for host in prod.glob("db?"):
+        (host / "etc/patroni/conf.d").mkdir()
+        (host / "etc/patroni/patroni.yml").rename(host / "etc/patroni/conf.d/10-node.yml")
+        (host / "etc/patroni/conf.d/20-dcs.yml").write_text(
+            "bootstrap: {dcs: {synchronous_mode: true, ttl: 5}}\n"
+        )
+        unit = host / "etc/systemd/system/patroni.service"
+        unit.write_text(unit.read_text().replace("patroni.yml", "conf.d"))
+    spec = load_cluster(prod)
+    assert (spec.sync, facts_of(spec)["hosts"]["db1"]["config"]) == ("on", "/etc/patroni/conf.d")
+    review = outlast_in_process("assess", str(prod), "--review-only", "--json").json["review"]
+    assert "20-dcs.yml" in {Path(one["file"]).name for one in review if one["rule"] == "patroni-timing"}
+    assert not [one for one in review if one["rule"] in ("patroni-missing-key", "no-manager")]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins._deployment.commands import ProgramCall, invocations
+from outlast.plugins._deployment.commands import ProgramCall, command_lines, invocations, with_constants
 from outlast.plugins._deployment.facts.sudo import sudo_problem
 
 LISTING = """Matching Defaults entries for postgres on db1:
@@ -47,3 +47,21 @@ def test_a_command_is_split_into_its_programs(command, expected):
 def test_a_sudo_command_needs_a_rule_without_a_password(command, defaults, expected):
     (call,) = invocations(command)
     assert sudo_problem(LISTING.format(defaults=defaults), call, is_refused=False) == expected
+
+
+def test_the_commands_of_a_case_are_found_with_their_constants():
+    script = """#!/bin/sh
+VIP=192.0.2.20
+DEV=eth0
+[ -e /sys/class/net/bond0 ] && DEV=bond0
+case $2 in
+  master|primary) sudo -n ip addr add "$VIP/24" dev $DEV;;
+  *)
+    sudo -n ip addr del ${VIP}/24 dev eth0;;
+esac
+"""
+    calls = [call for line in command_lines(with_constants(script)) for call in invocations(line.text)]
+    assert [" ".join(call.arguments) for call in calls if call.sudo_user] == [
+        "addr add 192.0.2.20/24 dev $DEV",
+        "addr del 192.0.2.20/24 dev eth0",
+    ]

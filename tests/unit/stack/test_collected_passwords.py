@@ -323,3 +323,8 @@ def test_a_guess_in_a_comment_does_not_change_other_files() -> None:
 def test_etcds_cluster_token_is_replaced_but_not_a_scope_of_the_same_name() -> None:
     etcd, patroni = replaced({"etcd": "ETCD_INITIAL_CLUSTER_TOKEN=shop-1\n", "p.yml": "scope: shop-1\n"})
     assert "shop-1" not in etcd and patroni == "scope: shop-1\n"
+
+
+def test_a_token_in_the_place_of_a_urls_user_is_replaced() -> None:
+    (unit,) = replaced({"a.service": 'Environment="SENTRY_DSN=https://CanarySentry12@sentry.invalid/4"\n'})
+    assert "Canary" not in unit and unit.endswith('@sentry.invalid/4"\n')

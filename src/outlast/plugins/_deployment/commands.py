@@ -21,7 +21,7 @@ _INTERPRETER: Final = r"(\S*/)?((ba)?sh|python3?)"
 _PREFIXES: Final = re.compile(
     rf"if|then|elif|else|while|until|do|time|exec|nohup|[!{{]|(\S*/)?(sudo|env|timeout)|{_INTERPRETER}|\w+=.*|\d+s?|-\w"
 )
-_SEPARATORS: Final = (";", "&&", "||", "|", "&", "(")
+_SEPARATOR: Final = re.compile(r"[;&|(]+")
 
 
 class CommandLine(NamedTuple):
@@ -59,8 +59,8 @@ def command_lines(text: str) -> Iterator[CommandLine]:
         yield CommandLine(1, "", interpreter)
         # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
         data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
-        data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|^[^()\n]*\)"""
-        bare = re.sub(data, lambda one: "$_" + "\n$_ " * one[0].count("\n"), code)
+        data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|(?P<pattern>^[^()\n]*\))"""
+        bare = re.sub(data, lambda one: ";" if one["pattern"] else "$_" + "\n$_ " * one[0].count("\n"), code)
         if re.search(r"sh\b", interpreter):
             yield from (
                 CommandLine(number, "", line) for number, line in enumerate(bare.split("\n"), start=1)
@@ -72,6 +72,17 @@ def command_lines(text: str) -> Iterator[CommandLine]:
                 yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
 
 
+def with_constants(script: str) -> str:
+    """Return a shell script in which each variable that is set once, to a plain word, is replaced by that word."""
+    code = code_of(script)
+    for name, _, value in re.findall(
+        r"""(?m)^(?:export |readonly )?(\w+)=(["']?)([\w./:@-]+)\2[ \t]*$""", code
+    ):
+        if len(re.findall(rf"(?<![\w${{]){name}\b", code)) == 1:
+            script = re.sub(rf"\${name}\b|\$\{{{name}\}}", value, script)
+    return re.sub(r"""(?<=[ \t])"([\w./:@-]+)"(?=[\s;])""", r"\1", script)
+
+
 def invocations(command: str) -> Iterator[ProgramCall]:
     """Yield the programs that a shell command names literally."""
     lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
@@ -80,7 +91,7 @@ def invocations(command: str) -> Iterator[ProgramCall]:
         words = list(lexer)
     except ValueError:
         words = command.split()[:1]
-    for is_separator, group in groupby(words, lambda word: word in _SEPARATORS):
+    for is_separator, group in groupby(words, lambda word: bool(_SEPARATOR.fullmatch(word))):
         if not is_separator:
             yield from _invoked(list(group))
 

@@ -51,7 +51,7 @@ async def ask(
     except UnavailableError as error:
         raise HostError(
             f"cannot read {access.via}: {error.message}",
-            hint="ssh must know the host's key, and neither ssh nor sudo may ask for a password",
+            hint="ssh must reach the host and know its key, and neither ssh nor sudo may ask for a password",
         ) from None
     records: Records = defaultdict(dict)
     for record in out.decode(errors="surrogateescape").split(f"\0{mark} ")[1:]:

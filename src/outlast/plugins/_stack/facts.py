@@ -79,7 +79,7 @@ def host_facts(host: StackHost) -> HostFacts:
         port = re.search(r":(\d+)$", str(dig(section, "listen")))
         facts.update(
             {
-                "config": patroni.config,
+                "config": patroni.config_argument,
                 "port": int(port[1]) if port else 5432,
                 "data": str(dig(section, "data_dir") or ""),
             }

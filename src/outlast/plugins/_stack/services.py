@@ -9,7 +9,7 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from outlast.plugins._deployment.settings import assignments
+from outlast.plugins._deployment.settings import assignments, merged
 from outlast.plugins._stack import repmgrd_script
 from outlast.plugins._stack.guest.units import (
     BY_HAND,
@@ -76,13 +76,22 @@ test -f "$1/PG_VERSION" -a -d "$1/base" || { echo "error: $1 is missing or empty
 
 @dataclass(frozen=True, slots=True)
 class HostService:
-    """An enabled service. program: such as ``patroni``, or "" for an unknown one. config: its main file, or ""."""
+    """An enabled service. program: such as ``patroni``, or "" for an unknown one. config: its main file, or "".
+
+    more_configs: the other files, if Patroni reads a directory.
+    """
 
     host: StackHost
     unit: Unit
     program: str
     argv: list[str]
     config: str
+    more_configs: tuple[str, ...] = ()
+
+    @property
+    def config_argument(self) -> str:
+        """The file or directory that Patroni and patronictl take."""
+        return self.config.rpartition("/")[0] if self.more_configs else self.config
 
     @property
     def has_own_unit(self) -> bool:
@@ -91,7 +100,7 @@ class HostService:
 
     def yaml(self) -> dict[str, Any]:
         """Return its configuration as YAML. Raises ConfigError."""
-        return dict(_parsed(self.host.source(self.config))) if self.config else {}
+        return merged(_parsed(self.host.source(path)) for path in (self.config, *self.more_configs) if path)
 
     def settings(self) -> dict[str, str]:
         """Return its ``name = value`` lines, with those of included files. A name follows its ``[section]``."""
@@ -225,8 +234,16 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
         stated = next(
             (path for path in paths if path in host.files and not host.text(path).startswith("#!")), ""
         )
-        services.append(HostService(host, unit, program, argv, stated or _usual_config(host, program)))
+        parts = _directory_files(host, argv[-1]) if program == "patroni" and argv else []
+        config, *others = parts or [stated or _usual_config(host, program)]
+        services.append(HostService(host, unit, program, argv, config, tuple(others)))
     return services
+
+
+def _directory_files(host: StackHost, directory: str) -> list[str]:
+    """Return the files that Patroni reads from a directory, in its order."""
+    pattern = re.compile(re.escape(directory.rstrip("/")) + r"/[^/]+\.ya?ml")
+    return sorted(filter(pattern.fullmatch, host.files))
 
 
 def running(stack: Stack, *programs: str) -> list[HostService]:

@@ -47,6 +47,8 @@ def translation_of(spec: ClusterSpec) -> AssessedCluster | None:
     if (key := (*facts["files"], facts["digest"])) not in _known:
         _known[key] = None
         files, options = _importable_files(stack_of(spec)), ImportOptions(facts["manager"], len(spec.nodes))
+        if any(one.more_configs for one in running(stack_of(spec), "patroni")):
+            return None  # the importers take one file for each node
         with suppress(OutlastError), patched(facts["patch"]).active():
             _known[key] = _imported(files, (), None, options)
     return _known[key]

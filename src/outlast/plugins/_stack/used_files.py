@@ -69,7 +69,7 @@ def _directives(service: HostService) -> str:
 def _own_files(service: HostService) -> Iterator[str]:
     yield from (one.path for lines in service.unit.directives.values() for one in lines)
     if service.config:
-        yield service.config
+        yield from (service.config, *service.more_configs)
     if service.config and service.program in _READ_THEIR_DIRECTORY:
         beside = service.host.matching(f"{posixpath.dirname(service.config)}/*")
         yield from (path for path in beside if not _SPARE_COPY.fullmatch(path))

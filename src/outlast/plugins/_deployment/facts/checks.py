@@ -167,6 +167,10 @@ def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fac
         yield FactProblem("dcs-unreachable", host.name, {"seconds": manager.dcs_silent_s})
     if manager.lacks_sync_standby and _is_primary(host):
         yield FactProblem("no-sync-standby", host.name)
+        return
+    states = {one.sync_state for one in host.server.standbys} if host.server and _is_primary(host) else set()
+    if manager.is_synchronous and states and not states & {"sync", "quorum"}:
+        yield FactProblem("sync-not-in-force", host.name)
 
 
 def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
@@ -195,6 +199,8 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
 
 
 def _primary(host: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
+    if host.unlogged_table:
+        yield FactProblem("unlogged-table", host.name, {"table": host.unlogged_table})
     if server.archiver.is_failing:
         yield FactProblem("archiver-failing", host.name, {"segments": server.archiver.waiting_segments})
     for slot in server.slots:
@@ -224,6 +230,7 @@ def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
 def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     primaries = [one.server for one in hosts if one.server and _is_primary(one)]
     is_synchronous = any(one.settings.get("synchronous_standby_names") for one in primaries)
+    is_synchronous |= any(one.manager.is_synchronous for one in hosts if one.manager)
     for database, value in host.pooler_commit_modes.items():
         if weakens_commits(value, is_synchronous=is_synchronous):
             yield FactProblem("pooler-not-durable", host.name, {"database": database, "value": value})
@@ -247,6 +254,10 @@ def _described(setting: RoleSetting) -> dict[str, str]:
 
 
 def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    for name in host.dead_backends:
+        yield FactProblem("haproxy-backend-down", host.name, {"name": name})
+    for name in host.faulted_instances:
+        yield FactProblem("keepalived-in-fault", host.name, {"name": name})
     if host.unlike_pooler_users:
         yield FactProblem(
             "pooler-users-differ", host.name, {"users": ", ".join(host.unlike_pooler_users[:5])}

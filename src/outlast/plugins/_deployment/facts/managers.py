@@ -90,6 +90,7 @@ async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer
         and not any(
             one.get("role") in ("sync_standby", "quorum_standby", "standby_leader") for one in members
         ),
+        is_synchronous=is_synchronous,
         maximum_lag_bytes=_integer(dynamic.get("maximum_lag_on_failover"), 1 << 20),
     )
     return ManagerAnswer(_patroni_logins(patroni, members, dynamic), dynamic)

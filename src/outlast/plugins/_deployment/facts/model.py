@@ -210,6 +210,7 @@ class ManagerFact:
     dcs_silent_s: int | None = None
     lacks_sync_standby: bool = False
     maximum_lag_bytes: int | None = None
+    is_synchronous: bool = False
 
 
 @dataclass(slots=True)
@@ -239,6 +240,9 @@ class ObservedHost:
         unlike_pooler_users: The users whom the primary's PgBouncer lists, and this one's lacks or lists with
             another password.
         pooler_commit_modes: The values of synchronous_commit that PgBouncer's ``connect_query`` sets, by database.
+        dead_backends: HAProxy's backends for writes that have no server up.
+        faulted_instances: keepalived's instances that cannot take their address.
+        unlogged_table: One such table of the primary, or "".
         unobserved: What could not be observed.
     """
 
@@ -258,6 +262,9 @@ class ObservedHost:
     disabled_routes: list[DisabledRoute] = field(default_factory=list)
     unlike_pooler_users: list[str] = field(default_factory=list)
     pooler_commit_modes: dict[str, str] = field(default_factory=dict)
+    dead_backends: list[str] = field(default_factory=list)
+    faulted_instances: list[str] = field(default_factory=list)
+    unlogged_table: str = ""
     unobserved: list[str] = field(default_factory=list)
 
     def runs(self, *programs: str) -> bool:

@@ -21,6 +21,7 @@ T = TypeVar("T")
 _STATUS: Final = {
     "etcd": managers.observe_etcd,
     "haproxy": proxies.observe_haproxy,
+    "keepalived": proxies.observe_keepalived,
     "pgbouncer": proxies.observe_pgbouncer,
     "pgpool": proxies.observe_pgpool,
 }
@@ -75,8 +76,8 @@ async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -
     if postgres := host.service("postgres"):
         session = ServerSession(host, postgres)
         server_settings = await session.observe()
-        if auth_function and host.facts.server and not host.facts.server.is_standby:
-            await session.observe_auth_function(*auth_function)
+        if host.facts.server and not host.facts.server.is_standby:
+            await session.observe_databases(auth_function)
     answer = managers.ManagerAnswer()
     if patroni := host.service("patroni"):
         answer = await managers.observe_patroni(host, patroni)
@@ -95,8 +96,6 @@ async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -
         await permissions.observe_permissions(host, service, server_settings, answer.dynamic)
         if program in _STATUS:
             await _STATUS[program](host, service)
-        elif program == "keepalived":
-            host.facts.virtual_addresses = proxies.virtual_addresses(service)
     return answer.logins
 
 

@@ -12,7 +12,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.plugins._deployment.commands import ProgramCall, code_of, command_lines, invocations
+from outlast.plugins._deployment.commands import (
+    ProgramCall,
+    code_of,
+    command_lines,
+    invocations,
+    with_constants,
+)
 from outlast.plugins._deployment.facts.model import PermissionFact, WatchdogFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.facts.sudo import sudo_problems
@@ -51,7 +57,8 @@ check_run() {
   [ -f "$1" ] && [ -x "$1" ] || { why "$1"; return; }
   [ -r "$1" ] || { why "$1"; return; }
   interpreter=$(head -c 200 "$1" | sed -n '1s/^#! *\([^ ]*\).*/\1/p')
-  [ -z "$interpreter" ] || [ -x "$interpreter" ] || echo "its first line names no program, or has a Windows line end"
+  case $interpreter in *[[:cntrl:]]) echo 'it has Windows line ends'; return;; esac
+  [ -z "$interpreter" ] || [ -x "$interpreter" ] || echo "its interpreter $interpreter is missing"
 }
 check_secure() {
   check_run "$1"
@@ -91,6 +98,8 @@ _USES: Final[Mapping[str, Any]] = {
 _KEY_FILE: Final = re.compile(
     r"""(?im)^[\s-]*([\w-]*(?:(?:cert|key|ca|auth)[_-]?file|cert|key))\s*[:=]\s*['"]?(/[\w./@-]+)"""
 )
+_PLAIN_PROGRAMS: Final = ("systemctl", "service", "pg_ctlcluster", "ip", "arping")
+_WRITTEN_AT_PROMOTION: Final = ("pg_wal", "pg_wal/archive_status", "global/pg_control", "pg_replslot")
 _LOG_SETTINGS: Final = {"repmgrd": "log_file", "pgbouncer": "pgbouncer.logfile"}
 _PATRONI_PROGRAMS: Final = ("postgres", "pg_ctl", "pg_controldata", "pg_isready")
 
@@ -132,7 +141,10 @@ async def observe_permissions(
         questions = [one for key, one in reversed(new.items()) if key not in asked]
         asked.update(new)
         scripts = await _ask(host, service, questions)
-        commands = [(path, one.text) for path, text in scripts.items() for one in command_lines(text)]
+        service.scripts |= scripts
+        commands = [
+            (path, one.text) for path, text in scripts.items() for one in command_lines(with_constants(text))
+        ]
         questions = []
     for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
         fact = PermissionFact(program, service.fact.user, "sudo", _shown(call), sudo_calls[call], problem)
@@ -142,8 +154,8 @@ async def observe_permissions(
 
 def _shown(call: ProgramCall) -> str:
     """Most arguments are left out, because one may be a secret."""
-    has_plain_arguments = posixpath.basename(call.program) in ("systemctl", "service", "pg_ctlcluster")
-    return printable(" ".join([call.program, *(call.arguments[:3] if has_plain_arguments else ())]))
+    has_plain_arguments = posixpath.basename(call.program) in _PLAIN_PROGRAMS
+    return printable(" ".join([call.program, *(call.arguments if has_plain_arguments else ())]))
 
 
 def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
@@ -217,6 +229,8 @@ def _configured_files(
     program = service.fact.program
     if program == "postgres":
         yield _Question("data", service.directory, "data_directory")
+        for name in _WRITTEN_AT_PROMOTION:
+            yield _Question("write", posixpath.join(service.directory, name), "its data")
         names: Iterable[str] = ("config_file", "hba_file")
         yield from (_Question("read", settings[name], name) for name in names if name in settings)
         if host.service("patroni") and "config_file" in settings:

@@ -29,6 +29,13 @@ with socket.socket(socket.AF_UNIX) as haproxy:
     sys.stdout.buffer.write(haproxy.makefile("rb").read())' "$1"
 fi
 """
+_KEEPALIVED_LOG: Final = r"""
+record fact log; timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -E 'Entering|Now in' | tail -n 200
+"""
+_ASKS_FOR_ROLE: Final = re.compile(
+    r"(?i)primary|leader|/master|recovery|read.write|psql|patronictl|repmgr|:8008"
+)
+"""With such a check, the address follows the primary, and FAULT is the normal state on a standby."""
 
 
 def _rows(text: str) -> list[dict[str, str]]:
@@ -38,7 +45,7 @@ def _rows(text: str) -> list[dict[str, str]]:
 
 
 async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
-    """Record the servers for writes that are in maintenance or draining."""
+    """Record the servers for writes that are out of use, and a backend for writes that has no server up."""
     subject = "the state of HAProxy's servers"
     path = re.search(r"(?m)^\s*stats\s+socket\s+(?:unix@)?(/\S+)", haproxy.text)
     records = await haproxy.ask(subject, _SHOW_STAT, [path[1]]) if path else None
@@ -49,9 +56,13 @@ async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
         backends = {
             one.name for one in sections if one.servers and one.leads_to != "other" and one.role == WRITE
         }
-        for row in (one for one in rows if one.get("pxname") in backends and one.get("svname") != "BACKEND"):
-            if (state := row.get("status", "")) in ("MAINT", "DRAIN"):
+        for row in (one for one in rows if one.get("pxname") in backends):
+            state = row.get("status", "")
+            if row.get("svname") == "BACKEND":
+                host.facts.dead_backends += [printable(row["pxname"])] * (state == "DOWN")
+            elif state in ("MAINT", "DRAIN") or row.get("weight") == "0":
                 name = printable(f"{row['pxname']}/{row['svname']}")
+                state = f"the state {state}" if state in ("MAINT", "DRAIN") else "the weight 0"
                 host.facts.disabled_routes.append(DisabledRoute("haproxy", name, state))
 
 
@@ -126,7 +137,15 @@ def _are_different(first: str, second: str) -> bool:
     return first != second and len(forms) == 1
 
 
-def virtual_addresses(keepalived: LiveService) -> list[str]:
-    """Return the addresses that keepalived moves."""
-    blocks = re.findall(r"\bvirtual_ipaddress\s*\{([^}]*)", code_of(keepalived.text))
-    return re.findall(r"(?m)^\s*(\d+(?:\.\d+){3})", "\n".join(blocks))
+async def observe_keepalived(host: LiveHost, keepalived: LiveService) -> None:
+    """Record its addresses, and the instances that its log shows in the state FAULT."""
+    subject, code = "the state of keepalived", code_of(keepalived.text)
+    blocks = re.findall(r"\bvirtual_ipaddress\s*\{([^}]*)", code)
+    host.facts.virtual_addresses = re.findall(r"(?m)^\s*(\d+(?:\.\d+){3})", "\n".join(blocks))
+    records = await keepalived.ask(subject, _KEEPALIVED_LOG, [keepalived.fact.unit or "keepalived"])
+    log = records["fact"].get("log", "") if records else ""
+    if not (states := dict(re.findall(r"\(([\w.-]+)\):? (?:Entering|Now in) (\w+) (?i:state)", log))):
+        host.facts.unobserved.append(subject)
+    checks = [*re.findall(r"(?m)^\s*script\s.*", code), *map(code_of, keepalived.scripts.values())]
+    if not _ASKS_FOR_ROLE.search("\n".join(checks)):
+        host.facts.faulted_instances = [name for name, state in states.items() if state == "FAULT"]

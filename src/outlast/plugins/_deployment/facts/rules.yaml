@@ -47,7 +47,7 @@ cannot-write:
 cannot-sudo:
   <<: *permission
   summary: "{program} on {host} cannot run sudo {target} for {needed_by} as {user}: {problem}"
-  correction: "Give {user} a NOPASSWD rule for that command, and check it with: sudo -l -U {user}"
+  correction: Give {user} a NOPASSWD rule for exactly that command, with its arguments.
 cannot-ssh:
   <<: *permission
   summary: "{program} on {host} cannot use ssh for {needed_by} as {user}: {problem}"
@@ -120,12 +120,17 @@ manager-paused:
   bars_promotion: true
   summary: "{manager} on {host} is paused"
   consequence: There is no automatic failover.
-  correction: "When the maintenance is over, run: {command}"
+  correction: Run {command} when the maintenance is over.
 no-sync-standby:
   severity: error
   summary: Patroni is in synchronous mode, but the primary {host} has no synchronous standby
   consequence: Patroni promotes only a synchronous standby, so there is no automatic failover.
   correction: Check that a standby streams, and that it has neither the tag nosync nor nofailover.
+sync-not-in-force:
+  severity: error
+  summary: Patroni is in synchronous mode, but PostgreSQL on the primary {host} waits for no standby
+  consequence: Commits are acknowledged before a standby has them, so a failover can lose them.
+  correction: Compare synchronous_standby_names with patronictl list, and read Patroni's log on {host}.
 standby-barred:
   severity: error
   bars_promotion: true
@@ -148,7 +153,7 @@ replay-paused:
   bars_promotion: true
   summary: WAL replay is paused on {host}
   consequence: The standby must replay all that it has received before it can take writes.
-  correction: "On {host}, run: SELECT pg_wal_replay_resume();"
+  correction: Call pg_wal_replay_resume() on {host}.
 read-only-by-default:
   severity: error
   bars_promotion: true
@@ -176,6 +181,11 @@ pending-restart:
   summary: PostgreSQL on {host} needs a restart to apply {names}
   consequence: It still runs with the old values. A lab runs with the new ones.
   correction: Restart it at a time of your choice.
+unlogged-table:
+  severity: warning
+  summary: The primary {host} has unlogged tables, such as {table}
+  consequence: They are empty after a failover or a crash.
+  correction: If their rows matter, change them with ALTER TABLE ... SET LOGGED.
 archiver-failing:
   severity: error
   summary: "archive_command is failing on {host}; segments that wait: {segments}"
@@ -200,7 +210,7 @@ role-not-durable:
   severity: error
   summary: On {host}, {owner} has synchronous_commit = {value}
   consequence: Those commits are acknowledged before they are safe, so a failover can lose them.
-  correction: "Unless that is intended, run: ALTER {scope} RESET synchronous_commit; Then renew the open sessions."
+  correction: Unless that is intended, run ALTER {scope} RESET synchronous_commit, and renew the open sessions.
 pooler-not-durable:
   severity: error
   summary: PgBouncer on {host} sets synchronous_commit = {value} for the database {database}
@@ -208,9 +218,19 @@ pooler-not-durable:
   correction: Unless that is intended, remove it from connect_query, and restart PgBouncer.
 haproxy-route-disabled:
   severity: error
-  summary: The running HAProxy on {host} has the server {name} in the state {state}
+  summary: The running HAProxy on {host} has the server {name} with {state}
   consequence: If that node becomes the primary, this proxy sends it no writes.
-  correction: "Send this to HAProxy's stats socket: set server {name} state ready"
+  correction: On HAProxy's stats socket, set that server's state to ready and its weight above 0.
+haproxy-backend-down:
+  severity: error
+  summary: The running HAProxy on {host} has no server up in the backend {name}
+  consequence: Clients that reach this proxy cannot write.
+  correction: Find out why its health checks fail.
+keepalived-in-fault:
+  severity: error
+  summary: keepalived on {host} has the instance {name} in the state FAULT
+  consequence: This host does not take the virtual address.
+  correction: Read keepalived's log, and find out why its check script or its interface fails.
 pgbouncer-route-disabled:
   severity: error
   summary: The running PgBouncer on {host} has the database {name} {state}
@@ -218,7 +238,7 @@ pgbouncer-route-disabled:
   correction: Run RESUME or ENABLE for it in PgBouncer's console.
 pooler-users-differ:
   severity: error
-  summary: PgBouncer's auth_file on {host} lacks the primary's entry for {users}
+  summary: PgBouncer's auth_file on {host} differs from the primary's for {users}
   consequence: After a failover to {host}, those users cannot log in.
   correction: Copy the entries, and reload PgBouncer.
 file-not-loaded:

@@ -44,7 +44,7 @@ SELECT json_build_object(
     WHERE backend_type = 'client backend' AND NOT rolsuper AND NOT rolreplication
       AND NOT pg_has_role(r.oid, 'pg_monitor', 'member')
     GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 20),
-  'pending_restart', array(SELECT name FROM pg_settings WHERE pending_restart),
+  'pending_restart', array(SELECT name FROM pg_settings WHERE pending_restart AND name NOT LIKE 'recovery_target%'),
   'archiver', (
     SELECT json_build_object('waiting_segments', waiting, 'is_failing',
       waiting > 0 AND coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false))
@@ -69,6 +69,9 @@ _FUNCTION: Final = """
 SELECT json_build_object('schema', nspname, 'name', proname, 'definition', pg_get_functiondef(p.oid))
 FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
 WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalog' AND prokind = 'f' LIMIT 1
+"""
+_UNLOGGED: Final = """
+SELECT current_database() || '.' || oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' LIMIT 1
 """
 _DATABASES: Final = (
     "SELECT json_agg(datname) FROM (SELECT datname FROM pg_database WHERE datallowconn LIMIT 30) d"
@@ -132,11 +135,17 @@ class ServerSession:
         )
         return records["fact"].get("answer", "") if records else ""
 
-    async def observe_auth_function(self, schema: str, name: str) -> None:
-        """Record the function from the first database that has it."""
+    async def observe_databases(self, auth_function: tuple[str, str] | None) -> None:
+        """Record an unlogged table if there is one, and the function of PgBouncer's ``auth_query``."""
+        subject = "the primary's databases"
+        databases = [str(name) for name in parsed(await self._query(subject, _DATABASES)) or ()]
+        self._host.facts.unlogged_table = printable(await self._query(subject, _UNLOGGED, databases))
+        if auth_function:
+            await self._observe_auth_function(databases, *auth_function)
+
+    async def _observe_auth_function(self, databases: list[str], schema: str, name: str) -> None:
         subject = f"the function {name} of PgBouncer's auth_query"
-        databases = parsed(await self._query(subject, _DATABASES))
-        found = await self._query(subject, _FUNCTION, map(str, databases or ()), schema=schema, name=name)
+        found = await self._query(subject, _FUNCTION, databases, schema=schema, name=name)
         try:
             self._host.facts.auth_function = TypeAdapter(AuthFunction).validate_python(parsed(found))
         except ValidationError:

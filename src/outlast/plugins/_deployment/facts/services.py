@@ -22,7 +22,7 @@ from outlast.plugins._deployment.facts.model import (
     UnitState,
 )
 from outlast.plugins._deployment.remote import Records, ask, printable
-from outlast.plugins._deployment.settings import assignments, with_variables
+from outlast.plugins._deployment.settings import assignments, merged, with_variables
 
 HOST_NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
 _PROGRAMS: Final = {
@@ -100,6 +100,7 @@ class LiveService:
         may_gain_privileges: False under ``NoNewPrivileges``, which breaks sudo.
         age_s: How long it has run. For HAProxy, which starts a worker for each reload, that worker's time.
         texts: Its configuration files, by path.
+        scripts: The scripts that it runs, by path, once its permissions are observed.
     """
 
     access: MachineAccess
@@ -114,6 +115,7 @@ class LiveService:
     may_gain_privileges: bool
     age_s: int
     texts: dict[str, str] = field(default_factory=dict)
+    scripts: dict[str, str] = field(default_factory=dict)
 
     @property
     def text(self) -> str:
@@ -128,15 +130,11 @@ class LiveService:
     @cached_property
     def document(self) -> dict[str, Any]:
         """Patroni's configuration, with the overrides of its variables."""
-        merged: dict[str, Any] = {}
-        for path, text in self.texts.items():
+        documents = []
+        for path, text in sorted(self.texts.items()):
             with suppress(ConfigError):  # the review reports it
-                for key, value in Source(path, text).yaml([]).data.items():
-                    if isinstance(value, Mapping) and isinstance(merged.get(key), Mapping):
-                        merged[key] = {**merged[key], **value}
-                    else:
-                        merged[key] = value
-        return with_variables(merged, self.variables)
+                documents.append(Source(path, text).yaml([]).data)
+        return with_variables(merged(documents), self.variables)
 
     async def ask(self, subject: str, script: str, arguments: Iterable[str] = ()) -> Records | None:
         """Run a script as the service. If that fails, record the subject as unobserved and return None."""

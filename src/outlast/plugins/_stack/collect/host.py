@@ -125,8 +125,9 @@ class CollectedHost:
 
     def _configurations(self, listed: Collection[str]) -> set[str]:
         """Return the files that the processes read, and those that a service reads unless it is told otherwise."""
-        services = services_of(self._stack_host(path for path in listed if not _NEVER.fullmatch(path)))
         paths = {path for process in self.live.facts.processes for path in process.files}
+        existing = (path for path in (*listed, *paths) if not _NEVER.fullmatch(path))
+        services = services_of(self._stack_host(existing))
         paths |= {one.config for one in services if one.config and (one.program != "consul" or not paths)}
         for path in [one for one in paths if re.fullmatch(r"/etc/.*/postgresql\.conf", one)]:
             paths.update(posixpath.join(posixpath.dirname(path), name) for name in _BESIDE_POSTGRESQL_CONF)
@@ -265,7 +266,7 @@ class CollectedHost:
         settings = service.yaml().get("postgresql")
         places = [
             str(dig(settings, "data_dir")),
-            service.config,
+            service.config_argument,
             posixpath.dirname("".join(service.argv[:1])),
         ]
         live = self.facts["live"] = (await ask(self.live.access, scripts.LIVE, places))["fact"].get(

@@ -93,6 +93,8 @@ def _review(paths: Sequence[str]) -> FileReview:
     try:
         stack, review.is_one_cluster = _placed(paths), True
     except ConfigError as error:
+        if has_hosts(paths[0]) and Path(error.file or "").parent == Path(paths[0]):
+            raise  # without the hosts or their facts, a clean review would mean nothing
         review.add("not-placed", FileSetting("", error.file or paths[0], error.line), reason=error.reason)
     read_files(review, paths, stack)
     for manager in managers:

@@ -115,6 +115,8 @@ def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
                     host,
                     path,
                 )
+            for other in service.more_configs:
+                _extend(review, host, other)
             if service.program == "pgpool" and (
                 origin := _origin(host, str(Path(path).parent / "pgpool_node_id"))
             ):
@@ -137,6 +139,14 @@ def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
         by_host or review.of("pgpool") or (own == review.node_count and (own > 2 or review.of("haproxy")))
     ):
         review.node_count = 0
+
+
+def _extend(review: FileReview, host: StackHost, path: str) -> None:
+    """Add a further file of Patroni's directory to the settings of its host."""
+    first, count = review.on(host.name, "patroni"), len(review.files)
+    _add(review, FileSetting("patroni", _origin(host, path), 1), host, path)
+    if first.root.file and len(review.files) > count:
+        first.entries |= review.files.pop().entries
 
 
 def _origin(host: StackHost, path: str) -> str:

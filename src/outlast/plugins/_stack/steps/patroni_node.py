@@ -111,7 +111,7 @@ started_after() {{ [ "$(find -L "$@" ! -newermt "$(property ExecMainStartTimesta
 
 
 def _ctl(node: PatroniHost) -> str:
-    command = f'timeout {WAIT_S} {shlex.join([*node.patronictl, "-c", node.service.config])} "$@"'
+    command = f'timeout {WAIT_S} {shlex.join([*node.patronictl, "-c", node.service.config_argument])} "$@"'
     if not node.has_variables:
         return f"ctl() {{ {command}; }}"
     variables = "tr '\\0' '\\n' < /proc/$(property MainPID)/environ | grep ^PATRONI_"

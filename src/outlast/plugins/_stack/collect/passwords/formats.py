@@ -33,6 +33,7 @@ _FORMATS: Final = (
         r"(?i)\b(?:user|role)\s++\W{,2}(?P<user>\w++)[^;']{,200}?\spassword\s+E?'(?P<secret>(?:''|[^'\n])++)'",
     ),
     ("", r"(?i)\bidentified by '(?P<secret>(?:''|[^'\n])++)'"),
+    ("", r"https?://(?P<secret>[\w.~+=-]{12,}+)@"),
     ("", r"\bauth_pass[ \t]+\"?(?P<secret>[^\s\"]+)"),
     ("", r"stats[ \t]+auth[ \t]++['\"]?[\w$.{}-]++:(?P<secret>[^\s'\"]+)"),
     ("", r"(?i)authorization\W{1,8}basic[\\ ]+(?P<basic>)(?P<secret>[\w+/=]+)"),
