@@ -21,7 +21,7 @@ class Mistake:
         plant: The script that makes the mistake, and returns once it is in effect.
         undo: The script that corrects it.
         named_by: A pattern for the review's error.
-        is_shared: Whether the whole cluster has the mistake, so that the error may name any host.
+        is_shared: Whether the whole cluster has the mistake, so that the error need not name a host.
     """
 
     name: str
@@ -46,7 +46,7 @@ class Mistake:
         texts = (f"{error['file']} {error['rule']} {error['summary']}" for error in errors)
         text = " ".join(text for text in texts if re.search(self.named_by, text, re.IGNORECASE))
         if self.is_shared:
-            return any(host in text for host in HOSTS)
+            return bool(text)
         return all(host in text for host in self.hosts)
 
 
