@@ -971,3 +971,18 @@ former-primary-takes-the-key-back:
     - [33.6, 33.6, "db2", "patroni", "INFO: promoted self to leader by acquiring session lock"]
     - [35.9, 35.9, "db2", "patroni", "INFO: demoting self because I do not have the lock and I was a leader"]
     - [39.1, 39.1, "db1", "patroni", "INFO: promoted self to leader because I had the session lock"]
+
+standbys-without-their-watchdog:
+  system: patroni
+  settings: {"sync": "off", "watchdog": "on"}
+  kinds: {}
+  end_s: 60.5
+  finding: ["outage", "at least 59.2 s of downtime after host_power_off on db1", {"from_s": 1.2, "until_s": 60.4}]
+  cause: watchdog-unusable
+  faults:
+    - [1.2, 60.5, "host_power_off", "db1", {}]
+  probes:
+    db1: [[-0.5, "primary", 1], [1.3, "", 0]]
+    db2: [[-0.5, "standby", 1], [60.4, "standby", 1]]
+  lines:
+    - [19.1, 59.0, "db2", "patroni", "WARNING: Watchdog device is not usable"]

@@ -214,6 +214,17 @@ rules:
         risk: none
     permanent: true
 
+  - id: watchdog-unusable
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: A standby was not promoted, because Patroni requires a watchdog and could not use the device there.
+    when:
+      - {log: patroni, node: other, at: second-half, match: 'Watchdog device is not usable'}
+    remedy:
+      - text: On every node that may be promoted, provide the device at each boot, and make Patroni's user its owner.
+        risk: The watchdog resets the primary's host if Patroni hangs there.
+    permanent: true
+
   - id: no-synchronous-candidate
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]
