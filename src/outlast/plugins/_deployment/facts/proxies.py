@@ -30,7 +30,7 @@ with socket.socket(socket.AF_UNIX) as haproxy:
 fi
 """
 _KEEPALIVED_LOG: Final = r"""
-record fact log; timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -E 'Entering|Now in' | tail -n 200
+record fact log; timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -iE 'entering|now in' | tail -n 200
 """
 _ASKS_FOR_ROLE: Final = re.compile(
     r"(?i)primary|leader|/master|recovery|read.write|psql|patronictl|repmgr|:8008"
@@ -144,7 +144,7 @@ async def observe_keepalived(host: LiveHost, keepalived: LiveService) -> None:
     host.facts.virtual_addresses = re.findall(r"(?m)^\s*(\d+(?:\.\d+){3})", "\n".join(blocks))
     records = await keepalived.ask(subject, _KEEPALIVED_LOG, [keepalived.fact.unit or "keepalived"])
     log = records["fact"].get("log", "") if records else ""
-    if not (states := dict(re.findall(r"\(([\w.-]+)\):? (?:Entering|Now in) (\w+) (?i:state)", log))):
+    if not (states := dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", log))):
         host.facts.unobserved.append(subject)
     checks = [*re.findall(r"(?m)^\s*script\s.*", code), *map(code_of, keepalived.scripts.values())]
     if not _ASKS_FOR_ROLE.search("\n".join(checks)):
