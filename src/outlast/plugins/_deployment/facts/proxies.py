@@ -30,7 +30,8 @@ with socket.socket(socket.AF_UNIX) as haproxy:
 fi
 """
 _KEEPALIVED_LOG: Final = r"""
-record fact log; timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -iE 'entering|now in' | tail -n 200
+record fact log
+timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -iE 'entering|now in|Starting Keepalived|VRRP_Script'
 """
 _ASKS_FOR_ROLE: Final = re.compile(
     r"(?i)primary|leader|/master|recovery|read.write|psql|patronictl|repmgr|:8008"
@@ -144,8 +145,17 @@ async def observe_keepalived(host: LiveHost, keepalived: LiveService) -> None:
     host.facts.virtual_addresses = re.findall(r"(?m)^\s*(\d+(?:\.\d+){3})", "\n".join(blocks))
     records = await keepalived.ask(subject, _KEEPALIVED_LOG, [keepalived.fact.unit or "keepalived"])
     log = records["fact"].get("log", "") if records else ""
-    if not (states := dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", log))):
+    if not (states := vrrp_states(log, re.findall(r"\bvrrp_instance\s+([\w.-]+)", code))):
         host.facts.unobserved.append(subject)
     checks = [*re.findall(r"(?m)^\s*script\s.*", code), *map(code_of, keepalived.scripts.values())]
     if not _ASKS_FOR_ROLE.search("\n".join(checks)):
         host.facts.faulted_instances = [name for name, state in states.items() if state == "FAULT"]
+
+
+def vrrp_states(log: str, instances: Sequence[str]) -> dict[str, str]:
+    """Return the state of each instance that keepalived's log shows since its last start."""
+    current = log.rpartition("Starting Keepalived")[2]
+    states = dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", current))
+    if not states and re.search(r"VRRP_Script\(.*\) (failed|timed)", current):
+        return dict.fromkeys(instances, "FAULT")  # an instance that starts in this state does not log it
+    return states
