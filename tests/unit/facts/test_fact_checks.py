@@ -238,3 +238,11 @@ def test_a_configuration_directory_is_read_as_patroni_merges_it(collected):
     review = outlast_in_process("assess", str(prod), "--review-only", "--json").json["review"]
     assert "20-dcs.yml" in {Path(one["file"]).name for one in review if one["rule"] == "patroni-timing"}
     assert not [one for one in review if one["rule"] in ("patroni-missing-key", "no-manager")]
+
+
+@pytest.mark.parametrize("line", ["db9 patroni: patroni 3.0.2", "db1 patroni: three"])
+def test_a_version_of_patroni_that_the_lab_cannot_use_prevents_a_pass(collected, line):
+    prod = collected()
+    (prod / "versions.txt").write_text(f"{line}\n")
+    (difference,) = described(load_cluster(prod).differences)
+    assert "versions.txt:1" in difference and "correct or delete" in difference

@@ -54,7 +54,10 @@ def read_directory(path: str) -> Stack:
     if (root / FACTS_FILE).exists() and (facts := read_file(stack, root / FACTS_FILE, root)):
         stack.observed = load_facts(facts.text, facts.origin)
         names = {host.name for host in stack.hosts}
-        stack.observed.hosts = [one for one in stack.observed.hosts if one.name in names]
+        for name in sorted({host.name for host in stack.observed.hosts} - names):
+            lab = "neither the lab nor the review uses its facts"
+            stack.differ(facts.origin, f"{name} is not one of the hosts", lab, decisive=False)
+        stack.observed.hosts = [host for host in stack.observed.hosts if host.name in names]
     for stray in sorted(root.iterdir()):
         is_candidate = (
             stray.name not in ("hosts", LIVE_SETTINGS, FACTS_FILE, VERSIONS_FILE)
@@ -91,6 +94,8 @@ def _read_line(stack: Stack, at: At, line: str) -> None:
             "expected an IPv4 address and a name", hint="for example: 192.0.2.11 db1  # dev=ens192 prefix=24"
         ) from None
     if address.network.prefixlen > _PREFIX_MAX:
+        yours, lab = f"prefix={address.network.prefixlen}", "the lab uses 24, to have addresses of its own"
+        stack.differ(at.file, yours, lab, line=at.line, decisive=False)
         address = IPv4Interface(f"{written}/24")
     device = options.get("dev", "eth0")
     if not names or not all(map(_NAME.fullmatch, (*names, device))) or len(device) > 15:

@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
+from outlast.plugins._deployment.patroni_releases import DYNAMIC_SETTINGS, NODE_SETTINGS
+from outlast.plugins._deployment.releases import version_key
 from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.facts import dynamic_settings, is_on, sync_of
 from outlast.plugins._stack.model import Stack
@@ -29,15 +31,11 @@ from outlast.plugins.postgres.editing.postgresql_conf import _NEED_RESTART
 KeyPath = tuple[str, ...]
 
 _INTRODUCED_IN: Final = {
-    "synchronous_node_count": (2, 0),
-    "failsafe_mode": (3, 0),
-    "failover_priority": (3, 2),
-    "member_slots_ttl": (4, 0),
+    setting.key.rpartition(".")[2]: version_key(setting.since)
+    for setting in (*DYNAMIC_SETTINGS, *NODE_SETTINGS)
+    if not setting.removed_in and not setting.older_key and setting.older_value is None
 }
-_NAMES_BEFORE_3: Final = {
-    "primary_start_timeout": "master_start_timeout",
-    "primary_stop_timeout": "master_stop_timeout",
-}
+_NAMES_BEFORE_3: Final = {setting.key: setting.older_key for setting in DYNAMIC_SETTINGS if setting.older_key}
 _RELOADED_SECTIONS: Final = ("tags", "postgresql", "restapi", "ctl", "log")
 _READ_AT_START: Final = ("data_dir", "config_dir", "bin_dir", "pgpass")
 

@@ -22,7 +22,8 @@ _PROGRAMS: Final = {
 def read_versions(stack: Stack, file: HostFile) -> None:
     """Give each host the versions that a file lists for it. Raises ConfigError.
 
-    A line without a version holds a program's error message, and is skipped. So is the line of a removed host.
+    A line without a version, or for an unknown host, is a difference. Only Patroni's version changes what runs enough
+    to prevent a pass.
     """
     stack.versions_file = file
     hosts = {host.address: host for host in stack.hosts}
@@ -37,6 +38,9 @@ def read_versions(stack: Stack, file: HostFile) -> None:
         name, version = entry[2].lower(), version_number(entry[3])
         program = _PROGRAMS.get(name, name)
         if not version or (host := hosts.get(stack.address_of(entry[1]))) is None:
+            problem = f"{entry[1]} is not one of the hosts" if version else "this line has no version"
+            lab = "the lab cannot use it; correct or delete the line"
+            stack.differ(file.origin, problem, lab, line=number, decisive=program == "patroni")
             continue
         if (earlier := host.versions.setdefault(program, version)) != version:
             raise at.error(
