@@ -30,8 +30,7 @@ def production(tmp_path):
 def assessment_of(production):
     if saved := os.environ.get("REAL_ASSESSMENT"):
         return json.loads(Path(saved).read_text())
-    # The default budget assumes an idle machine.
-    arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s", "--budget", "45m")
+    arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s")
     assessment = production.outlast.run(*arguments, timeout_s=3000).json
     RESULTS.mkdir(parents=True, exist_ok=True)
     (RESULTS / "assessment.json").write_text(json.dumps(assessment, indent=2))

@@ -21,7 +21,8 @@ from outlast.history.assessment import Assessment, FindingKind, SimulationEffort
 from outlast.history.assessment_store import load_assessment
 from outlast.hosts.state import runs_folder
 from outlast.report.assessment.summary import answer
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import FailureMode, Remedy
+from outlast.systems.registry import system
 
 Assess = Callable[..., Awaitable[Assessment]]
 
@@ -38,6 +39,24 @@ async def test_a_fix_is_verified_only_once_the_whole_list_has_run_with_it(assess
     assert [(drill.name, spec.sync) for drill, spec in labs.runs] == order[:runs]
     assert result.duration_s <= budget_s
     assert result.findings[0].remedy.verified is result.recommendation.verified is (runs == 6)
+
+
+async def test_without_a_stated_budget_only_the_list_and_its_fix_run_over(assess):
+    labs = ScriptedLabs(lossy)
+    result = await assess(labs, budget_s=100, _may_run_over=True)
+    assert (result.ended, result.recommendation.verified, len(labs.runs)) == ("complete", True, 6)
+
+
+@pytest.mark.parametrize("loses_writes", [True, False])
+async def test_a_precaution_joins_a_fix_but_is_not_one_by_itself(assess, monkeypatch, loses_writes):
+    precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.")
+    monkeypatch.setattr(type(system("patroni")), "_precautions", lambda _self, _review: precaution)
+    fix = (await assess(ScriptedLabs(lossy if loses_writes else lambda *_: Happening()))).recommendation
+    if loses_writes:
+        assert fix.verified and fix.settings == {"sync": "on", "patroni.failsafe_mode": True}
+        assert fix.cost.endswith(" Upgrade too.")
+    else:
+        assert fix is None
 
 
 @pytest.mark.parametrize(("budget_s", "untested"), [(60, ["manager", "blip"]), (100, ["blip"])])

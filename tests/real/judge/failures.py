@@ -11,6 +11,12 @@ START_S = 4
 OUTAGE_LIMIT_S = 60
 RECOVERY_S = 70
 """How long a cluster may take to recover after the last step."""
+KEEP_ANNOUNCING = (
+    "sed -i -e /garp_master_refresh/d -e '/^vrrp_instance/a garp_master_refresh 2' /etc/keepalived/keepalived.conf; "
+    "systemctl reload keepalived"
+)
+"""Without this, the order of two VRRP adverts after a partition decides whether clients wait for their ARP entry to
+expire. No two runs share that timing."""
 
 
 @dataclass(frozen=True)
@@ -88,9 +94,12 @@ def _by_name(*failures: Failure) -> dict[str, Failure]:
 def patroni_failures(unit: str, away_s: float) -> dict[str, Failure]:
     """Return Patroni's failures. ``away_s`` must be long enough for the failover to reach the clients."""
     stop, start = (f"systemctl {verb} {unit}" for verb in ("stop", "start"))
+    announce = Step("command", 1, command=KEEP_ANNOUNCING)
     return _by_name(
         Failure("power-off", (Step("host_power_off", heal_s=away_s),), worst_timing=True),
-        Failure("partition", (Step("net_partition", heal_s=away_s),), pinned=True, worst_timing=True),
+        Failure(
+            "partition", (announce, Step("net_partition", heal_s=away_s)), pinned=True, worst_timing=True
+        ),
         Failure(
             "kill-manager",
             (Step("process_kill", heal_s=away_s, process="manager"),),

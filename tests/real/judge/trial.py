@@ -39,11 +39,12 @@ def run_trial(cluster: RealCluster, failure: Failure) -> Outcome:
         until_ready(
             lambda: "" if workload.has_committed_since(0) else "none succeeded", "the first write", 30
         )
-        if failure.worst_timing:
-            assert isinstance(cluster, PatroniCluster)
-            cluster.wait_for_lock_renewal(FIRST)
         origin = time.monotonic() - START_S
         for step in failure.steps:
+            if failure.worst_timing and not step.is_action:
+                assert isinstance(cluster, PatroniCluster)
+                cluster.wait_for_lock_renewal(FIRST)
+                origin = time.monotonic() - step.at_s
             until_time(origin + step.at_s)
             _inject(cluster, step)
             if step.heal_s is not None:

@@ -97,7 +97,7 @@ class AssessOptions(RunOptions):
         default="10m",
         show_default=True,
         metavar="D",
-        help="Time limit for the assessment.",
+        help="Time limit. Unless you set one, the list of failures and its fix may take up to 45m.",
     ),
     click.option(
         "--no-simulate",
@@ -186,6 +186,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         started_ns=started_ns,
         review=review,
         _skipped=options.skip,
+        _may_run_over=not _is_budget_stated(),
     )
     progress, is_local = AssessProgress(), options.executor == LOCAL
     if is_local:
@@ -239,11 +240,15 @@ def _show_review(
     return int(any(one.severity == "error" for one in review))
 
 
+def _is_budget_stated() -> bool:
+    return click.get_current_context().get_parameter_source("budget") is not ParameterSource.DEFAULT
+
+
 def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
     stated = given(
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),
-        ("--budget", None if options.budget == BUDGET_S else f"{options.budget:g}s"),
+        ("--budget", f"{options.budget:g}s" if _is_budget_stated() else None),
         ("--nodes", str(options.nodes) if options.nodes else None),
         ("--cluster", options.cluster),
         ("--format", options.format_),

@@ -106,6 +106,8 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
             change, parts[key] = _extended(change, part), _extended(parts.get(key, Remedy({}, "")), part)
         if not change.settings or change.settings in tried:
             break
+        if not rounds:
+            change = _with_precautions(change, lead)
         rounds.append(lead._rounds.setdefault(setting_texts(change.settings), FixRound(change)))
         findings = failing(list(rounds[-1].cases.values()))
     for case in before:
@@ -147,6 +149,12 @@ def _proposals(
                 added |= own
                 served.append((finding, one))
                 break
+
+
+def _with_precautions(change: Remedy, lead: FailureCase) -> Remedy:
+    """Add the system's precautions, unless the user's files cannot take them."""
+    extended = _extended(change, lead._precautions)
+    return extended if isinstance(lead.trial_with(extended.settings), Trial) else change
 
 
 def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:

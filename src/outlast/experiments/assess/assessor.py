@@ -54,6 +54,7 @@ from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 
 BUDGET_S: Final = 600.0
+_OVERTIME_S: Final = 2100.0
 SIMULATED_SHARE: Final = 0.1
 WIND_DOWN_S: Final = 5.0
 """The least time at the end of the budget that is kept for removing labs and writing the report."""
@@ -74,6 +75,7 @@ class AssessmentRequest:
         changes: Returns how to apply settings to the user's own files.
         started_ns: When the budget began to run, monotonic.
         review: That of the user's files, if it was made already.
+        _may_run_over: Whether the list and its fix may take up to ``_OVERTIME_S`` longer than the budget.
     """
 
     spec: ClusterSpec
@@ -88,6 +90,7 @@ class AssessmentRequest:
     started_ns: int = field(default_factory=now_ns)
     review: tuple[ReviewItem, ...] | None = None
     _skipped: tuple[str, ...] = ()
+    _may_run_over: bool = False
 
 
 async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
@@ -146,6 +149,7 @@ class Assessor:
         self._has_errors = any(one.severity == "error" for one in self._review)
         if self._has_errors and isinstance(self._cases[0].trial_with(_CORRECTIONS), Trial):
             self._cases[0]._corrections = _CORRECTIONS
+        self._cases[0]._precautions = system(spec.system)._precautions(self._review)
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
@@ -217,8 +221,13 @@ class Assessor:
         return seconds_between(self._request.started_ns, now_ns())
 
     @property
+    def _budget_s(self) -> float:
+        runs_over = self._request._may_run_over and not all(wish.is_extra for wish in wishes(self._cases))
+        return self._request.budget_s + (_OVERTIME_S if runs_over else 0)
+
+    @property
     def _left_s(self) -> float:
-        budget_s = self._request.budget_s
+        budget_s = self._budget_s
         wind_down_s = min(max(WIND_DOWN_S, budget_s * WIND_DOWN_SHARE), WIND_DOWN_MAX_S)
         return budget_s - wind_down_s - self._elapsed_s
 
@@ -230,7 +239,7 @@ class Assessor:
         self._report(activity)
 
     def _headline(self) -> str:
-        left = _clock(max(0.0, self._request.budget_s - self._elapsed_s))
+        left = _clock(max(0.0, self._budget_s - self._elapsed_s))
         return "; ".join(
             filter(None, [f"{_clock(self._elapsed_s)} elapsed, at most {left} left", self._activity])
         )
@@ -241,7 +250,8 @@ class Assessor:
     async def _simulate(self, executor: Executor) -> None:
         """Search for suspects, and leave the time to run one of them."""
         request, spec = self._request, system(self._spec.system)._simulated(self._spec)
-        spare_s = self._left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
+        left_s = min(self._left_s, request.budget_s - self._elapsed_s)  # it never gets overtime
+        spare_s = left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
         seconds = min(request.budget_s * SIMULATED_SHARE, spare_s / suspects.OVERRUN)
         reason = suspects.obstacle(spec, seconds)
         self._proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]

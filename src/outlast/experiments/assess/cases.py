@@ -128,8 +128,9 @@ class FailureCase:
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
         self._fix: _WholeFix | None = None
-        # The first case of a list keeps these two for all of them.
+        # The first case of a list keeps these three for all of them.
         self._corrections: Settings = {}
+        self._precautions = Remedy({}, "")
         self._rounds: dict[tuple[str, ...], Any] = {}  # of _fix.FixRound
 
     @property

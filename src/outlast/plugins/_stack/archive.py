@@ -33,6 +33,7 @@ def shared_directories(stack: Stack) -> list[str]:
         for path in found
         if not _SYSTEM_DIRECTORY.fullmatch(path)
         and not path.startswith(data)
+        and not any(path.startswith(f"{other}/") for other in found)
         and not any(one.startswith(f"{path}/") for one in taken)
     )
 

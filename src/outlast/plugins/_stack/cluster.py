@@ -276,6 +276,8 @@ class StackCluster(HostControl, ProbedServers):
         """Add a difference for each node whose archive_command keeps failing, and return those."""
 
         async def is_failing(node: str) -> bool:
+            if self.shares_of(node).was_cut:
+                return False  # the fault made it fail
             with contextlib.suppress(psycopg.Error, OSError):
                 return bool((await self._query(node, archiver.IS_FAILING))[0][0])
             return False

@@ -14,6 +14,7 @@ from outlast.plugins._stack.guest import store
 from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.services import STORES
+from outlast.plugins._stack.shares import HostShares
 from outlast.sdk import ClusterError, ClusterSpec, HostError, Lab, Program, StalledError
 
 _TO_START: Final = "to-start"
@@ -55,6 +56,10 @@ class HostControl(ABC):
     def root_of(self, host: str) -> Path:
         """Return a host's root as this process sees it."""
         return hosts.root_of(self.lab, host)
+
+    def shares_of(self, host: str) -> HostShares:
+        """Return a host's access to the shared directories."""
+        return HostShares(self.root_of(host), self.lab.hosts[host].folder)
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return a host's programs: the manager first, and PostgreSQL or else the proxy last."""

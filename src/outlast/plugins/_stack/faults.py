@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from outlast._secrets import redacted_value, secrets_in
 from outlast.faults.host.host_state import bring_back
+from outlast.faults.network.net_fault import planned_rules
 from outlast.faults.network.net_partition import NetPartition
 from outlast.faults.operator_commands import Operation
 from outlast.faults.process.dcs import DcsSignal
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 _UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
 _UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
 """These rely on the block devices, paths, certificates or backups of a generated lab."""
+_PARTIAL_PARTITIONS: Final = ("majority-ring", "dcs-only", "replication-only")
 
 
 class RunCommand(Operation):
@@ -167,7 +169,10 @@ class SharedHostDcsSignal(DcsSignal):
 
 
 class OwnPortsPartition(NetPartition):
-    """Blocks the ports that the user's programs listen on, where a partition concerns only one program."""
+    """Blocks the ports that the user's programs listen on, where a partition concerns only one program.
+
+    A host that is cut off from all others loses the shared directories too.
+    """
 
     _listening: tuple[int, ...] = ()
 
@@ -190,6 +195,30 @@ class OwnPortsPartition(NetPartition):
         return [
             replace(rule, ports=rule.ports and ports) for rule in super().rules(cluster, targets, params, rng)
         ]
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Apply the rules, and take the shares away."""
+        await super().act(cluster, injection)
+        for host in _cut_off(cluster, injection):
+            _control(cluster).shares_of(host).cut(_partition_id(injection))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Remove the rules, and give the shares back."""
+        await super().heal(cluster, injection)
+        for host in _cut_off(cluster, injection):
+            _control(cluster).shares_of(host).restore(_partition_id(injection))
+
+
+def _cut_off(cluster: Cluster, partition: Injection) -> list[str]:
+    """Return the hosts that a partition separates from the rest of the network, where the shares are."""
+    params = partition.params
+    if params["peers"] != "all" or params["kind"] in _PARTIAL_PARTITIONS:
+        return []
+    return [host for host in partition.targets if host in facts_of(cluster.spec)["hosts"]]
+
+
+def _partition_id(partition: Injection) -> str:
+    return str(planned_rules(partition)[0].id)
 
 
 def adapted(kind: Fault) -> Fault:

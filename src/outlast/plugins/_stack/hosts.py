@@ -14,7 +14,7 @@ from outlast.hosts.base import Completed
 from outlast.hosts.certificates import Authority
 from outlast.hosts.netns.lab_files import init_pid
 from outlast.hosts.netns.network_manager import BRIDGE
-from outlast.plugins._stack import programs, roots
+from outlast.plugins._stack import programs, roots, shares
 from outlast.plugins._stack.archive import shared_directories
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.facts import host_facts, statements
@@ -119,12 +119,15 @@ async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
 
 
 async def _share(lab: Lab, host: Host, sources: dict[str, Path]) -> dict[str, str]:
-    """Mount the shared directories in a host's directory, which may be all that it sees of the lab's."""
+    """Mount the shared directories in a host's directory, which may be all that it sees of the lab's.
+
+    Return each mount point inside the seal, with its source.
+    """
     places = {path: host.folder / source.name for path, source in sources.items()}
     for path, place in places.items():
         place.mkdir()
         await _run(lab, ["mount", "--bind", str(sources[path]), str(place)])
-    return {path: str(place) for path, place in places.items()}
+    return {f"{shares.MOUNTED}/{place.name}": str(place) for place in places.values()}
 
 
 async def _make_disk(lab: Lab, place: Path) -> None:
@@ -157,6 +160,9 @@ async def _make_host(
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE
         visible += [str(clocks.library()), str(made.folder / clocks.FILE)]
+    for path, source in shared.items():
+        links[shares.ACCESS] = Path(shares.MOUNTED)
+        links[path] = Path(shares.ACCESS, source.name)
     roots.write_root(root_of(lab, host.name), own, links)
     plan = SealPlan(
         layers=list(map(str, programs.layers())),

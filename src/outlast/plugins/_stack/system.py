@@ -63,10 +63,15 @@ from outlast.systems.builds import own_program
 from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
 
+_UNANNOUNCED = "virtual-ip-not-announced"
+_LEADER_KEY_RISK = (
+    "Also upgrade Patroni to 3.0.3 or later: with your version, no setting rules out that a former primary takes the "
+    "leader key back, which loses commits."
+)
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
     "PostgreSQL's restart.",
-    "virtual-ip-not-announced": "The holder of the virtual address broadcasts ARP messages every 2 s.",
+    _UNANNOUNCED: "The holder of the virtual address broadcasts ARP messages every 2 s.",
 }
 """By the name that a rule of the review shares with a cause."""
 
@@ -221,6 +226,16 @@ class AsWrittenSystem(System[StackCluster]):
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)
+
+    def _precautions(self, review: Sequence[ReviewItem]) -> Remedy:
+        rules = {item.rule for item in review}
+        settings, costs = {}, []
+        if _UNANNOUNCED in rules:
+            settings[f"{_REVIEW_KEY}.{_UNANNOUNCED}"] = "corrected"
+            costs.append(_CORRECTION_COSTS[_UNANNOUNCED])
+        if "patroni-overwrites-leader-key" in rules:
+            costs.append(_LEADER_KEY_RISK)
+        return Remedy(settings, " ".join(costs))
 
     def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         from outlast.plugins._stack.review import review_files  # here: a drill does without it

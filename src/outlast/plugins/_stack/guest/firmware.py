@@ -20,7 +20,8 @@ from outlast.plugins._stack.guest.seal import SealPlan, seal
 PLAN: Final = "seal.json"
 ROOT: Final = "root"
 RESET_STATUS: Final = 75
-REBOOT_S: Final = 5.0
+REBOOT_S: Final = 10.0
+"""About as long as a virtual machine takes. A quicker reboot would end a manager's wait for the host too early."""
 LOG_BYTES_MAX: Final = 64 << 20
 """For all logs of one boot."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
