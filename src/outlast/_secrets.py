@@ -40,8 +40,8 @@ _SECRET_VALUE: Final = re.compile(
     )""",
     re.IGNORECASE | re.VERBOSE,
 )
-_PRIVATE_KEY_SHAPE: Final = r"-----BEGIN[ A-Z]*PRIVATE[ ]KEY-----[\s\S]*?(?:-----END[ A-Z]*-----|\Z)"
-_TOKEN_SHAPE: Final = (
+PRIVATE_KEY_SHAPE: Final = r"-----BEGIN[ A-Z]*PRIVATE[ ]KEY-----[\s\S]*?(?:-----END[ A-Z]*-----|\Z)"
+TOKEN_SHAPE: Final = (
     r"\b(?:eyJ[\w-]{8,1000}\.|gh[pousr]_|github_pat_|glpat-|xox[abp]-|[sr]k_live_|hvs\.|AKIA)[\w.-]{12,}"
     r"|SCRAM-SHA-256\$[\w:$=+/]+|\bmd5[0-9a-f]{32}\b"
 )
@@ -49,7 +49,7 @@ _SECRET_SHAPE: Final = re.compile(
     rf"""(?P<lead>://[^:/\s]*:) \S+ (?=@)
     | (?P<user>https?://) [^:/@\s]+ (?=@)
     | (?P<hook>https://(?:hooks\.[\w.]+|[\w.-]+/(?:api/)?webhook\w*)/) [^\s'"]+
-    | {_PRIVATE_KEY_SHAPE} | {_TOKEN_SHAPE}""",
+    | {PRIVATE_KEY_SHAPE} | {TOKEN_SHAPE}""",
     re.VERBOSE,
 )
 _OTHER_KEY: Final = re.compile(r"(?:ssl|tls|partition|primary|shard|sort)\w*key$", re.IGNORECASE)

@@ -31,7 +31,9 @@ def versions_line(versions: Mapping[str, str]) -> str:
     tested = {name: version for name, version in versions.items() if name != "outlast"}
     if tested.keys() <= {RAN}:
         return ""
-    return "Versions: " + ", ".join(f"{name} {one.replace(', ', ' and ')}" for name, one in tested.items())
+    return "Versions: " + ", ".join(
+        f"{name} {version.replace(', ', ' and ')}" for name, version in tested.items()
+    )
 
 
 def unobserved_in(cluster: Mapping[str, object]) -> str:

@@ -60,7 +60,9 @@ def command_lines(text: str) -> Iterator[CommandLine]:
         # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
         data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
         data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|(?P<pattern>^[^()\n]*\))"""
-        bare = re.sub(data, lambda one: ";" if one["pattern"] else "$_" + "\n$_ " * one[0].count("\n"), code)
+        bare = re.sub(
+            data, lambda match: ";" if match["pattern"] else "$_" + "\n$_ " * match[0].count("\n"), code
+        )
         if re.search(r"sh\b", interpreter):
             yield from (
                 CommandLine(number, "", line) for number, line in enumerate(bare.split("\n"), start=1)
@@ -111,6 +113,6 @@ def _invoked(words: list[str]) -> Iterator[ProgramCall]:
             is_wrapped |= bool(re.fullmatch(rf"{_INTERPRETER}|(\S*/)?(env|timeout|nohup)", word))
         else:
             if re.fullmatch(r"/[\w./+-]+|[A-Za-z][\w.+-]*", word) and not _BUILTINS.fullmatch(word):
-                arguments = takewhile(lambda one: not re.fullmatch(r"[<>&)]+", one), words[index + 1 :])
+                arguments = takewhile(lambda token: not re.fullmatch(r"[<>&)]+", token), words[index + 1 :])
                 yield ProgramCall(word, tuple(arguments), sudo_user, is_wrapped)
             return

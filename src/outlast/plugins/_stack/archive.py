@@ -34,7 +34,7 @@ def shared_directories(stack: Stack) -> list[str]:
         if not _SYSTEM_DIRECTORY.fullmatch(path)
         and not path.startswith(data)
         and not any(path.startswith(f"{other}/") for other in found)
-        and not any(one.startswith(f"{path}/") for one in taken)
+        and not any(file.startswith(f"{path}/") for file in taken)
     )
 
 
@@ -44,9 +44,9 @@ def _directories(text: str) -> Iterator[str]:
         repositories = {"1": {}} if not options else dict[str, dict[str, str]]()
         for number, key, value in options:
             repositories.setdefault(number or "1", {})[key] = value
-        for one in repositories.values():
-            if "host" not in one and one.get("type", "posix") in ("posix", "cifs"):
-                yield one.get("path", _DEFAULT_REPOSITORY)
+        for repository in repositories.values():
+            if "host" not in repository and repository.get("type", "posix") in ("posix", "cifs"):
+                yield repository.get("path", _DEFAULT_REPOSITORY)
     written, read = (
         {
             path

@@ -13,7 +13,7 @@ from outlast.sdk import ConfigError
 
 def require_auth_function(stack: Stack) -> None:
     """Raise ConfigError unless ``collect`` saw the function, a script creates it, or the workload does without."""
-    if stack.observed and any(one.auth_function for one in stack.observed.hosts):
+    if stack.observed and any(host.auth_function for host in stack.observed.hosts):
         return
     for pooler in running(stack, "pgbouncer"):
         settings = pooler.settings()
@@ -21,7 +21,7 @@ def require_auth_function(stack: Stack) -> None:
         has_auth_user = any("auth_user" in key + value for key, value in settings.items())
         if not function or not has_auth_user or _is_created(stack, function[1]):
             continue
-        listed = "\n".join(one.host.text(path) for one, path in password_files(stack))
+        listed = "\n".join(owner.host.text(path) for owner, path in password_files(stack))
         if f'"{application(stack)[0]}"' not in listed:
             raise ConfigError(
                 f"auth_query calls {'.'.join(filter(None, function))}, but no file defines that function",

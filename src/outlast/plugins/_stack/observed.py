@@ -50,7 +50,7 @@ def note_errors(stack: Stack) -> None:
 
     Even an error that the lab reproduces may not show, such as when the lab chooses another synchronous standby.
     """
-    for problem in (one for one in _problems(stack) if one.is_error):
+    for problem in (problem for problem in _problems(stack) if problem.is_error):
         stack.differ(
             str(Path(stack.origin, FACTS_FILE)), problem.text("summary"), "a lab may not show its effect"
         )
@@ -60,10 +60,15 @@ def withhold_programs(stack: Stack) -> None:
     """Make the programs that a service could not run fail in the lab too."""
     for host in stack.hosts:
         observed = stack.observed.host(host.name) if stack.observed else None
-        for one in observed.permissions if observed else ():
-            if one.use == "run" and one.problem and one.target.startswith("/") and one.needed_by[:1] != "/":
-                host.files[one.target] = replace(
-                    host.files.get(one.target, HostFile(b"")), is_executable=False
+        for permission in observed.permissions if observed else ():
+            if (
+                permission.use == "run"
+                and permission.problem
+                and permission.target.startswith("/")
+                and permission.needed_by[:1] != "/"
+            ):
+                host.files[permission.target] = replace(
+                    host.files.get(permission.target, HostFile(b"")), is_executable=False
                 )
 
 
@@ -90,8 +95,9 @@ def application_roles(stack: Stack) -> list[str]:
     if (server := _primary(stack)) is None:
         return []
     weakened = [
-        one.role
-        for one in server.role_settings
-        if one.name == "synchronous_commit" and one.value.lower() in ("off", "false", "no", "0", "local")
+        setting.role
+        for setting in server.role_settings
+        if setting.name == "synchronous_commit"
+        and setting.value.lower() in ("off", "false", "no", "0", "local")
     ]
     return [*weakened, *server.application_roles]

@@ -34,29 +34,35 @@ async def add_observed_roles(cluster: StackCluster, stack: Stack, node: str) -> 
     """Run on the primary, once the workload's role and database exist. Raises ClusterError or psycopg.Error."""
     spec = cluster.spec
     settings = [
-        one
-        for one in role_settings(stack)
-        if one.name in _APPLIED and one.role in ("", spec.user) and one.database in ("", spec.database)
+        setting
+        for setting in role_settings(stack)
+        if setting.name in _APPLIED
+        and setting.role in ("", spec.user)
+        and setting.database in ("", spec.database)
     ]
-    for one in settings:
-        scope = sql.SQL("ROLE {}").format(sql.Identifier(one.role) if one.role else sql.SQL("ALL"))
+    for setting in settings:
+        scope = sql.SQL("ROLE {}").format(sql.Identifier(setting.role) if setting.role else sql.SQL("ALL"))
         scope += (
-            sql.SQL(" IN DATABASE {}").format(sql.Identifier(one.database)) if one.database else sql.SQL("")
+            sql.SQL(" IN DATABASE {}").format(sql.Identifier(setting.database))
+            if setting.database
+            else sql.SQL("")
         )
         async with await cluster.connect(node, timeout_s=TIMEOUT_S) as connection:
             await connection.execute(
-                sql.SQL("ALTER {} SET {} = {}").format(scope, sql.Identifier(one.name), one.value)
+                sql.SQL("ALTER {} SET {} = {}").format(scope, sql.Identifier(setting.name), setting.value)
             )
     await _add_auth_query(cluster, stack, node)
 
 
 async def _add_auth_query(cluster: StackCluster, stack: Stack, node: str) -> None:
-    functions = [one.auth_function for one in stack.observed.hosts] if stack.observed else []
+    functions = [host.auth_function for host in stack.observed.hosts] if stack.observed else []
     function = next(filter(None, functions), None)
     pooler = next(iter(running(stack, "pgbouncer")), None)
     if function is None or pooler is None or not (user := pooler.settings().get("pgbouncer.auth_user")):
         return
-    listed = "\n".join(one.host.text(path) for one, path in password_files(stack) if one.host is pooler.host)
+    listed = "\n".join(
+        owner.host.text(path) for owner, path in password_files(stack) if owner.host is pooler.host
+    )
     password = re.search(rf'(?m)^"{re.escape(user)}"\s+"((?:""|[^"])+)"', listed)
     async with await cluster.connect(node, timeout_s=TIMEOUT_S) as connection:
         await connection.execute("SET log_statement = none; SET log_min_duration_statement = -1")

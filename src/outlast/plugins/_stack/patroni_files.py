@@ -33,11 +33,17 @@ def hold_back(stack: Stack) -> None:
         host = patroni.host
         if stack.live_settings:  # they name certificates and directories that the host needs
             host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
-        list_units(host, STOPPED, *(one.unit.name for one in services_of(host) if one.program == "postgres"))
+        list_units(
+            host,
+            STOPPED,
+            *(service.unit.name for service in services_of(host) if service.program == "postgres"),
+        )
         data = host_facts(host)["data"].rstrip("/")
         for path in host.matching(f"{data}/*") if data else ():
             host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
-        for directory in [one for one in included_directories(host) if one.startswith(DATA_FILES)]:
+        for directory in [
+            directory for directory in included_directories(host) if directory.startswith(DATA_FILES)
+        ]:
             host.supply(f"{directory}/.keep", "")
         if "pg_createcluster" in statements(host):
             _set_configuration_aside(host, config_directory(patroni))
@@ -68,7 +74,7 @@ def require_debian_tools(stack: Stack) -> None:
         scripts = [
             file.text for file in host.files.values() if file.origin and file.is_read and file.is_executable
         ]
-        commands = [" ".join(one.argv) for one in services_of(host)]
+        commands = [" ".join(service.argv) for service in services_of(host)]
         for name in _DEBIAN_TOOLS.findall("\n".join([*scripts, *commands])):
             if locate(name) is None and not host.matching(f"*bin/{name}"):
                 raise UnavailableError(

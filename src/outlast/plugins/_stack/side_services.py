@@ -40,8 +40,8 @@ def leave_out_side_services(stack: Stack) -> None:
     """Replace such services with units that do nothing, and record the jobs that the lab does not run."""
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         services = services_at_boot(complete)
-        names = {*enabled_units(host.files, host.text), *(one.unit.name for one in services)}
-        names -= {one.unit.name for one in services if one.program}
+        names = {*enabled_units(host.files, host.text), *(service.unit.name for service in services)}
+        names -= {service.unit.name for service in services if service.program}
         for name in sorted(filter(_SIDE_NAME.fullmatch, names)):
             if not _CHANGES_CLUSTER.search(_text_of(host, _unit_files(host, name))):
                 _replace_unit(host, name)

@@ -60,20 +60,22 @@ def note_units(stack: Stack) -> None:
 
 def _note_absent_services(stack: Stack, host: StackHost) -> None:
     services = configured_services(host)
-    known = {"ssh", "sshd", *host.text(STOPPED).split(), *(one.unit.name for one in services)}
+    known = {"ssh", "sshd", *host.text(STOPPED).split(), *(service.unit.name for service in services)}
     for name in sorted(enabled_units(host.files, host.text)):
         if real_name(name, host.files, host.text) not in known and not is_masked(name, host.files, host.text):
             stack.differ(
                 host.name, f"{name}.service is enabled, but has no unit file", "the lab does not start it"
             )
-    started = {one.program for one in services if not skip_reason(one)}
+    started = {service.program for service in services if not skip_reason(service)}
     for service in services:
         unit = service.unit
         if reason := skip_reason(service):
             # A file may just be missing from the copy, and without its node the lab is another cluster.
             is_lost = service.program in {"patroni", "postgres", *STORES} - started
             stack.differ(host.name, reason, f"{unit.name}.service does not start", decisive=is_lost)
-        for name in (one for one in unit.related("Requires") if is_masked(one, host.files, host.text)):
+        for name in (
+            required for required in unit.related("Requires") if is_masked(required, host.files, host.text)
+        ):
             yours = f"{unit.name}.service requires {name}.service, which is masked"
             stack.differ(host.name, yours, "the lab starts it, but systemd would not")
 
@@ -89,12 +91,12 @@ def _note_directives(stack: Stack, service: HostService, live_settings: str) -> 
     ignored = [key for key in service.unit.directives if not _HONOURED.fullmatch(key)]
     text = text_read_by(service) + live_settings if any(map(_SANDBOX.fullmatch, ignored)) else ""
     for key in ignored:
-        for one in service.unit.directives[key]:
+        for entry in service.unit.directives[key]:
             stack.differ(
-                service.host.source(one.path).file,
+                service.host.source(entry.path).file,
                 key,
                 "the lab's service manager ignores it",
-                line=one.line,
+                line=entry.line,
                 decisive=_can_matter(service, key, text),
             )
 

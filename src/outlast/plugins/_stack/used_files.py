@@ -67,7 +67,7 @@ def _directives(service: HostService) -> str:
 
 
 def _own_files(service: HostService) -> Iterator[str]:
-    yield from (one.path for lines in service.unit.directives.values() for one in lines)
+    yield from (line.path for lines in service.unit.directives.values() for line in lines)
     if service.config:
         yield from (service.config, *service.more_configs)
     if service.config and service.program in _READ_THEIR_DIRECTORY:

@@ -28,11 +28,11 @@ async def examine_failover(cluster: AttachedServers, hosts: NodeHosts) -> list[D
         except (psycopg.Error, OSError) as error:
             remarks.append(Diagnosis("promotion", CheckState.UNSEEN, f"not checked: {one_line(error)}"))
         else:
-            known = {(one.rule, one.host) for one in problems}
+            known = {(problem.rule, problem.host) for problem in problems}
             reported = _manager_problems(cluster.attached.manager, state, view)
-            problems += [one for one in reported if (one.rule, one.host) not in known]
+            problems += [problem for problem in reported if (problem.rule, problem.host) not in known]
             remarks += _silent_apis(state, hosts)
-    problems.sort(key=lambda one: not one.is_error)
+    problems.sort(key=lambda problem: not problem.is_error)
     return [*map(_diagnosis, problems), *remarks]
 
 

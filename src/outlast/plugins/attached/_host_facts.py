@@ -56,9 +56,9 @@ async def observe_nodes(machines: Machines, nodes: Sequence[str], *, node_count:
         reason = error.message if isinstance(error, HostError) else "the machines did not answer in time"
         found.unchecked = dict.fromkeys(nodes, reason) | found.unchecked
     servers = [host.server for host in found.hosts.values() if host.server]
-    is_complete = len(found.hosts) == node_count and all(len(one.standbys) < node_count for one in servers)
+    is_complete = len(found.hosts) == node_count and all(len(host.standbys) < node_count for host in servers)
     problems = problems_of(list(found.hosts.values()))
-    found.problems = [one for one in problems if is_complete or one.rule not in _ABOUT_ALL_HOSTS]
+    found.problems = [problem for problem in problems if is_complete or problem.rule not in _ABOUT_ALL_HOSTS]
     return found
 
 
@@ -103,7 +103,7 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
     node = host.facts.name
     directory = (await machines.facts(node)).data_directory
     patroni_pids = await _pids(machines, node, f"patroni of {directory}")
-    is_alone = sum(one.fact.program == "postgres" for one in host.services) == 1
+    is_alone = sum(service.fact.program == "postgres" for service in host.services) == 1
 
     def is_own(service: LiveService) -> bool:
         match service.fact.program:
@@ -115,8 +115,8 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
                 return is_alone or posixpath.normpath(service.settings.get("data_directory", "")) == directory
         return True
 
-    others = [one for one in host.services if not is_own(one)]
-    host.services = [one for one in host.services if is_own(one)]
+    others = [service for service in host.services if not is_own(service)]
+    host.services = [service for service in host.services if is_own(service)]
     if host.service("postgres") is None:
         raise HostError("its PostgreSQL is not among the processes that ps lists")
     if not (host.service("patroni") or host.service("repmgrd")):
@@ -124,8 +124,8 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
             # Without this node's manager, the checks would report that it has none.
             if other.fact.program != "postgres":
                 raise HostError(f"the {other.fact.program} on the machine may belong to another cluster")
-    host.facts.processes = [one.fact for one in host.services]
-    other_units = {one.fact.unit for one in others} - {one.fact.unit for one in host.services}
+    host.facts.processes = [service.fact for service in host.services]
+    other_units = {other.fact.unit for other in others} - {service.fact.unit for service in host.services}
     host.facts.units = [unit for unit in host.facts.units if unit.name not in other_units]
 
 

@@ -54,7 +54,7 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
     checks = (_services, _permissions, _watchdog, _connections, _manager, _server, _durability, _routes)
     found = [problem for check in checks for host in hosts for problem in check(host, hosts)]
     found += [*_candidates(hosts), *_virtual_addresses(hosts)]
-    return sorted(found, key=lambda one: not one.is_error)
+    return sorted(found, key=lambda problem: not problem.is_error)
 
 
 def _is_standby(host: ObservedHost) -> bool:
@@ -68,12 +68,12 @@ def _is_primary(host: ObservedHost) -> bool:
 
 def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     """Debian enables every service that it installs, so an idle one is a problem only if the cluster needs it."""
-    manager = next((name for name in MANAGERS if any(one.runs(name) for one in hosts)), "")
+    manager = next((name for name in MANAGERS if any(node.runs(name) for node in hosts)), "")
     if not manager and host.server and "repmgr" in host.server.settings.get("shared_preload_libraries", ""):
         manager = "repmgrd"
     idle = {
         unit.program: unit
-        for unit in sorted(host.units, key=lambda one: one.state in ("stopped", "failed"))
+        for unit in sorted(host.units, key=lambda unit: unit.state in ("stopped", "failed"))
         if unit.program and unit.is_enabled and unit.state != "skipped" and not host.runs(unit.program)
     }
     for program, unit in idle.items():
@@ -81,7 +81,7 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
         if program == "postgres" and (manager == "patroni" or not is_stopped):
             continue
         words = {"unit": unit.name, "state": "failed" if unit.state == "failed" else "stopped"}
-        is_used_elsewhere = any(one.runs(program) for one in hosts)
+        is_used_elsewhere = any(node.runs(program) for node in hosts)
         is_needed_here = is_stopped or (program == manager and host.runs("postgres"))
         if is_needed_here and (
             is_used_elsewhere or program == manager or (program in MANAGERS and not manager)
@@ -98,26 +98,28 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
         yield FactProblem("manager-absent", host.name, {"program": manager})
     if host.runs("patroni") and host.processes and not host.runs("postgres"):
         yield FactProblem("server-stopped", host.name)
-    for process in (one for one in host.processes if one.program != "postgres"):
+    for process in (process for process in host.processes if process.program != "postgres"):
         if not any(unit.program == process.program and unit.is_enabled for unit in host.units):
             yield FactProblem("service-not-enabled", host.name, {"program": process.program})
 
 
 def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    for one in host.permissions:
-        if one.problem:
-            words = {key: getattr(one, key) for key in ("program", "user", "target", "needed_by", "problem")}
+    for permission in host.permissions:
+        if permission.problem:
+            words = {
+                key: getattr(permission, key) for key in ("program", "user", "target", "needed_by", "problem")
+            }
             # A script may test whether a program exists before it calls that.
-            is_optional = one.needed_by.startswith("/") and one.problem == "it does not exist"
+            is_optional = permission.needed_by.startswith("/") and permission.problem == "it does not exist"
             yield FactProblem(
-                "script-lacks-program" if is_optional else f"cannot-{one.use}", host.name, words
+                "script-lacks-program" if is_optional else f"cannot-{permission.use}", host.name, words
             )
 
 
 def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     watchdog = host.watchdog
     if watchdog and watchdog.mode == "required":
-        hiding = [one for one in host.units if one.program == "patroni" and one.state == "running"]
+        hiding = [unit for unit in host.units if unit.program == "patroni" and unit.state == "running"]
         if watchdog.problem:
             yield FactProblem(
                 "watchdog-unusable", host.name, {"device": watchdog.device, "problem": watchdog.problem}
@@ -125,7 +127,7 @@ def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fa
             return
         if _is_primary(host) and host.manager and not host.manager.is_paused and not watchdog.is_armed:
             yield FactProblem("watchdog-not-armed", host.name)
-        for unit in (one for one in hiding if one.hides_watchdog):
+        for unit in (unit for unit in hiding if unit.hides_watchdog):
             yield FactProblem(
                 "watchdog-hidden", host.name, {"unit": unit.name, "directive": unit.hides_watchdog}
             )
@@ -139,11 +141,15 @@ def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fa
 
 def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     dialled = {port for process in host.processes for port in process.dialled_ports}
-    for one in host.connections:
-        is_between_peers = one.program in ("postgres", "patroni") and host.runs(one.program)
-        if one.result != "open" and (is_between_peers or one.port in dialled):
-            words: dict[str, object] = {"other": one.host, "port": one.port, "program": one.program}
-            words["result"] = "was refused" if one.result == "refused" else one.result
+    for connection in host.connections:
+        is_between_peers = connection.program in ("postgres", "patroni") and host.runs(connection.program)
+        if connection.result != "open" and (is_between_peers or connection.port in dialled):
+            words: dict[str, object] = {
+                "other": connection.host,
+                "port": connection.port,
+                "program": connection.program,
+            }
+            words["result"] = "was refused" if connection.result == "refused" else connection.result
             yield FactProblem("port-blocked", host.name, words)
     for login in host.logins:
         if login.error:
@@ -168,7 +174,11 @@ def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fac
     if manager.lacks_sync_standby and _is_primary(host):
         yield FactProblem("no-sync-standby", host.name)
         return
-    states = {one.sync_state for one in host.server.standbys} if host.server and _is_primary(host) else set()
+    states = (
+        {standby.sync_state for standby in host.server.standbys}
+        if host.server and _is_primary(host)
+        else set()
+    )
     if manager.is_synchronous and states and not states & {"sync", "quorum"}:
         yield FactProblem("sync-not-in-force", host.name)
 
@@ -189,9 +199,9 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
         yield FactProblem("pending-restart", host.name, {"names": ", ".join(server.pending_restart)})
     if _is_primary(host):
         first = next(
-            one
-            for one in hosts
-            if one.server and _is_primary(one) and one.server.system_identifier == server.system_identifier
+            node
+            for node in hosts
+            if node.server and _is_primary(node) and node.server.system_identifier == server.system_identifier
         )
         if first is not host:
             yield FactProblem("two-primaries", host.name, {"other": first.name})
@@ -216,7 +226,7 @@ def _primary(host: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
                 "replay-lag", host.name, {"other": standby.name, "seconds": round(standby.replay_lag_s)}
             )
     limit = host.manager.maximum_lag_bytes if host.manager else None
-    lag = min((one.flush_lag_bytes for one in server.standbys), default=0)
+    lag = min((standby.flush_lag_bytes for standby in server.standbys), default=0)
     # Patroni compares a standby with the position that the leader published up to one loop earlier.
     if limit is not None and lag > limit + 10 * server.wal_bytes_per_s:
         yield FactProblem("standbys-too-far-behind", host.name, {"kilobytes": lag >> 10})
@@ -228,9 +238,9 @@ def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
 
 
 def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    primaries = [one.server for one in hosts if one.server and _is_primary(one)]
-    is_synchronous = any(one.settings.get("synchronous_standby_names") for one in primaries)
-    is_synchronous |= any(one.manager.is_synchronous for one in hosts if one.manager)
+    primaries = [node.server for node in hosts if node.server and _is_primary(node)]
+    is_synchronous = any(primary.settings.get("synchronous_standby_names") for primary in primaries)
+    is_synchronous |= any(node.manager.is_synchronous for node in hosts if node.manager)
     for database, value in host.pooler_commit_modes.items():
         if weakens_commits(value, is_synchronous=is_synchronous):
             yield FactProblem("pooler-not-durable", host.name, {"database": database, "value": value})
@@ -240,9 +250,11 @@ def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
         is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)
         if is_weak or (name, value) == ("fsync", "off"):
             yield FactProblem("running-not-durable", host.name, {"name": name, "value": value})
-    for one in server.role_settings if _is_primary(host) else ():
-        if one.name == "synchronous_commit" and weakens_commits(one.value, is_synchronous=is_synchronous):
-            yield FactProblem("role-not-durable", host.name, _described(one))
+    for setting in server.role_settings if _is_primary(host) else ():
+        if setting.name == "synchronous_commit" and weakens_commits(
+            setting.value, is_synchronous=is_synchronous
+        ):
+            yield FactProblem("role-not-durable", host.name, _described(setting))
 
 
 def _described(setting: RoleSetting) -> dict[str, str]:
@@ -262,15 +274,19 @@ def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fact
         yield FactProblem(
             "pooler-users-differ", host.name, {"users": ", ".join(host.unlike_pooler_users[:5])}
         )
-    for process in (one for one in host.processes if one.program in WITHOUT_RELOAD):
+    for process in (process for process in host.processes if process.program in WITHOUT_RELOAD):
         for path in process.changed_files:
             yield FactProblem("file-not-loaded", host.name, {"program": process.program, "path": path})
-    for one in host.disabled_routes:
-        yield FactProblem(f"{one.program}-route-disabled", host.name, {"name": one.name, "state": one.state})
+    for route in host.disabled_routes:
+        yield FactProblem(
+            f"{route.program}-route-disabled", host.name, {"name": route.name, "state": route.state}
+        )
 
 
 def _candidates(hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    barred = {one.name: one.manager.barred_by if one.manager else "" for one in hosts if _is_standby(one)}
+    barred = {
+        host.name: host.manager.barred_by if host.manager else "" for host in hosts if _is_standby(host)
+    }
     if all(barred.values()):
         yield from (FactProblem("standby-barred", name, {"reason": why}) for name, why in barred.items())
 
@@ -279,7 +295,7 @@ def _virtual_addresses(hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     configured = {address: host.name for host in reversed(hosts) for address in host.virtual_addresses}
     for address, first in configured.items():
         holders = [
-            host.name for host in hosts if any(one.startswith(f"{address}/") for one in host.addresses)
+            host.name for host in hosts if any(held.startswith(f"{address}/") for held in host.addresses)
         ]
         if not holders:
             yield FactProblem("virtual-address-absent", first, {"address": address})

@@ -72,7 +72,7 @@ async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer
         host.facts.unobserved.append(subject)
         return ManagerAnswer()
     dynamic = dynamic if isinstance(dynamic, dict) else {}
-    members = [one for one in dig(cluster, "members") or () if isinstance(one, dict)]
+    members = [member for member in dig(cluster, "members") or () if isinstance(member, dict)]
     version = printable(str(status["patroni"]["version"]))
     patroni.fact.version = f"patroni {version}"
     mode = dynamic.get("synchronous_mode")
@@ -88,7 +88,7 @@ async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer
         lacks_sync_standby=is_synchronous
         and len(members) > 1
         and not any(
-            one.get("role") in ("sync_standby", "quorum_standby", "standby_leader") for one in members
+            member.get("role") in ("sync_standby", "quorum_standby", "standby_leader") for member in members
         ),
         is_synchronous=is_synchronous,
         maximum_lag_bytes=_integer(dynamic.get("maximum_lag_on_failover"), 1 << 20),
@@ -105,8 +105,8 @@ def _barring_tag(tags: object) -> str:
 def _patroni_logins(
     patroni: LiveService, members: list[dict[str, Any]], dynamic: Mapping[str, Any]
 ) -> list[PeerLogin]:
-    stated = (dig(one, "postgresql", "use_pg_rewind") for one in (patroni.document, dynamic))
-    uses_rewind = _is_on(next((one for one in stated if one is not None), False))
+    stated = (dig(source, "postgresql", "use_pg_rewind") for source in (patroni.document, dynamic))
+    uses_rewind = _is_on(next((value for value in stated if value is not None), False))
     rewind = patroni_login(patroni, "rewind") or patroni_login(patroni, "superuser")
     logins = []
     for member in members:
@@ -127,8 +127,8 @@ async def observe_repmgr(host: LiveHost, repmgrd: LiveService) -> ManagerAnswer:
     if (records := await repmgrd.ask(subject, script, [_REPMGR])) is None:
         return ManagerAnswer()
     status = parsed(records["fact"].get("status"))
-    nodes = [one for one in dig(status, "nodes") or () if isinstance(one, dict)]
-    node = next((one for one in nodes if str(one.get("node_id")) == repmgrd.settings.get("node_id")), None)
+    nodes = [row for row in dig(status, "nodes") or () if isinstance(row, dict)]
+    node = next((row for row in nodes if str(row.get("node_id")) == repmgrd.settings.get("node_id")), None)
     if node is None:
         host.facts.unobserved.append(subject)
         return ManagerAnswer()
@@ -138,7 +138,7 @@ async def observe_repmgr(host: LiveHost, repmgrd: LiveService) -> ManagerAnswer:
     host.facts.manager = ManagerFact("repmgr", status.get("is_paused") is True, is_witness, barred_by)
     passfile = {"passfile": repmgrd.settings["passfile"]} if repmgrd.settings.get("passfile") else {}
     logins = []
-    for other in (one for one in nodes if one.get("active")):
+    for other in (row for row in nodes if row.get("active")):
         options = passfile | connection_options(str(other.get("conninfo")))
         logins.append(PeerLogin(repmgrd, "repmgr", options))
         if not is_witness and other.get("type") != "witness":
@@ -172,7 +172,7 @@ async def observe_etcd(host: LiveHost, etcd: LiveService) -> None:
     if not isinstance(members, list) or "etcd_server_has_leader" not in metrics:
         host.facts.unobserved.append(subject)
         return
-    learners = {f"{_integer_id(one):x}" for one in members if dig(one, "isLearner")}
+    learners = {f"{_integer_id(member):x}" for member in members if dig(member, "isLearner")}
     peers = set(re.findall(r'(?m)Remote="(\w+)"\} 1$', metrics)) - learners
     host.facts.quorum = QuorumFact(len(members) - len(learners), len(peers) + 1)
 

@@ -269,8 +269,8 @@ class ObservedHost:
 
     def runs(self, *programs: str) -> bool:
         """Return whether one of some programs was running."""
-        return any(one.program in programs for one in self.processes) or any(
-            one.program in programs and one.state == "running" for one in self.units
+        return any(process.program in programs for process in self.processes) or any(
+            unit.program in programs and unit.state == "running" for unit in self.units
         )
 
 
@@ -285,7 +285,7 @@ class ClusterFacts:
 
     def host(self, name: str) -> ObservedHost | None:
         """Return a host's facts, or None if it was not observed."""
-        return next((one for one in self.hosts if one.name == name), None)
+        return next((host for host in self.hosts if host.name == name), None)
 
 
 def unobserved_line(subjects: Mapping[str, Sequence[str]]) -> str:

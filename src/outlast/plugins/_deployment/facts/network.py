@@ -39,7 +39,7 @@ def dialled_ports(service: LiveService) -> list[int]:
     match service.fact.program:
         case "patroni":
             sections = (service.document.get(key) for key in ("etcd", "etcd3", "zookeeper", "raft"))
-            text = str([one for one in sections if one])
+            text = str([section for section in sections if section])
             text += ":2379" * bool({"etcd", "etcd3"} & service.document.keys())
         case "etcd":
             text = etcd_option(service, "initial-cluster") or ":2380"
@@ -54,20 +54,22 @@ def dialled_ports(service: LiveService) -> list[int]:
 
 def _addresses(source: LiveHost, target: LiveHost, listener: ListenerFact) -> list[str]:
     """Return the addresses of the target at which the source may find a listener."""
-    ours = [IPv4Interface(one) for one in source.facts.addresses]
+    ours = [IPv4Interface(address) for address in source.facts.addresses]
     theirs = [
-        one.ip for one in map(IPv4Interface, target.facts.addresses) if all(one.ip != own.ip for own in ours)
+        interface.ip
+        for interface in map(IPv4Interface, target.facts.addresses)
+        if all(interface.ip != own.ip for own in ours)
     ]
     if listener.address:
         return [listener.address] if listener.address in map(str, theirs) else []
-    near = [one for one in theirs if any(one in own.network for own in ours)]
+    near = [address for address in theirs if any(address in own.network for own in ours)]
     return list(map(str, near or theirs[:1]))
 
 
 async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
     """Record which of the other hosts' ports a host reaches. One that is open on any address counts as open."""
     places: dict[tuple[str, int, str], list[str]] = {}
-    for target in (one for one in hosts if one is not source):
+    for target in (host for host in hosts if host is not source):
         for process in target.facts.processes:
             for listener in process.listeners:
                 for address in _addresses(source, target, listener):
@@ -75,15 +77,15 @@ async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
                     places.setdefault(key, []).append(f"{address}/{listener.port}")
     if not places:
         return
-    found = (await ask(source.access, _CONNECT, sorted({one for some in places.values() for one in some})))[
-        "fact"
-    ]
+    found = (
+        await ask(source.access, _CONNECT, sorted({place for some in places.values() for place in some}))
+    )["fact"]
     if "unable" in found:
         source.facts.unobserved.append("the ports that it reaches")
         return
     statuses = dict(re.findall(r"(\S+) (\d+)", found.get("results", "")))
     for key, some in places.items():
-        best = min((statuses.get(one, "1") for one in some), key=int)
+        best = min((statuses.get(place, "1") for place in some), key=int)
         source.facts.connections.append(ConnectionFact(*key, _RESULTS.get(best, "refused")))
 
 
@@ -92,7 +94,7 @@ async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: S
     if not logins:
         return
     names = sorted(
-        {one.options.get("host", "") for one in logins if one.options.get("host", "")[:1].isalnum()}
+        {login.options.get("host", "") for login in logins if login.options.get("host", "")[:1].isalnum()}
     )
     resolved = (await ask(source.access, _RESOLVE, names))["address"]
     tried = list(_reachable(source, logins, hosts, resolved))
@@ -117,8 +119,12 @@ def _reachable(
     source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost], resolved: Mapping[str, str]
 ) -> Iterator[tuple[str, PeerLogin]]:
     """Yield the logins that are worth trying, each with the name of its host."""
-    owners = {one.partition("/")[0]: host for host in hosts for one in host.facts.addresses}
-    blocked = {(one.host, str(one.port)) for one in source.facts.connections if one.result != "open"}
+    owners = {held.partition("/")[0]: host for host in hosts for held in host.facts.addresses}
+    blocked = {
+        (connection.host, str(connection.port))
+        for connection in source.facts.connections
+        if connection.result != "open"
+    }
     for login in logins:
         name = login.options.get("host", "")
         address = login.options.get("hostaddr") or resolved.get(name, "").strip()

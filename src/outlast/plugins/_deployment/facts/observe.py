@@ -38,7 +38,9 @@ async def together(jobs: Iterable[Awaitable[T]]) -> list[T]:
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(run(job)) for job in jobs]
     except ExceptionGroup as errors:
-        raise next((one for one in errors.exceptions if isinstance(one, OutlastError)), errors) from None
+        raise next(
+            (error for error in errors.exceptions if isinstance(error, OutlastError)), errors
+        ) from None
     return [task.result() for task in tasks]
 
 
@@ -54,7 +56,9 @@ async def survey_hosts(accesses: Sequence[MachineAccess]) -> list[LiveHost]:
 
 async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
     """Complete the facts of some surveyed hosts. Raises HostError if one stops answering."""
-    queries = (one.settings.get("pgbouncer.auth_query", "") for host in hosts for one in host.services)
+    queries = (
+        service.settings.get("pgbouncer.auth_query", "") for host in hosts for service in host.services
+    )
     function = next(filter(None, map(auth_function_name, queries)), None)
     logins = await together(_observe_host(host, function) for host in hosts)
     await together(network.observe_ports(host, hosts) for host in hosts)

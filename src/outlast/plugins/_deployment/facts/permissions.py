@@ -137,13 +137,19 @@ async def observe_permissions(
                     sudo_calls.setdefault(call, needed_by)
                 else:
                     questions += _about_call(call, needed_by, run, is_in_script=depth > 0)
-        new = {(one.check, one.target): one for one in reversed(questions) if one.target.isprintable()}
-        questions = [one for key, one in reversed(new.items()) if key not in asked]
+        new = {
+            (question.check, question.target): question
+            for question in reversed(questions)
+            if question.target.isprintable()
+        }
+        questions = [question for key, question in reversed(new.items()) if key not in asked]
         asked.update(new)
         scripts = await _ask(host, service, questions)
         service.scripts |= scripts
         commands = [
-            (path, one.text) for path, text in scripts.items() for one in command_lines(with_constants(text))
+            (path, line.text)
+            for path, text in scripts.items()
+            for line in command_lines(with_constants(text))
         ]
         questions = []
     for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
@@ -161,7 +167,7 @@ def _shown(call: ProgramCall) -> str:
 def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
     """A bare name in a script may be a function, or on a PATH that the script sets, so it is not checked."""
     is_path = call.program.startswith("/")
-    has_own_key = "-i" in call.arguments or any("$" in one for one in call.arguments[:1])
+    has_own_key = "-i" in call.arguments or any("$" in argument for argument in call.arguments[:1])
     if posixpath.basename(call.program) in ("ssh", "scp") and not has_own_key:
         yield _Question("ssh", "ssh", needed_by)
     if is_path and call.is_wrapped:
@@ -174,18 +180,23 @@ async def _ask(host: LiveHost, service: LiveService, questions: list[_Question])
     """Record the answers, and return the text of the scripts among the targets."""
     if not questions:
         return {}
-    program, keys = service.fact.program, [f"{one.check}:{one.target}" for one in questions]
+    program, keys = service.fact.program, [f"{question.check}:{question.target}" for question in questions]
     path = service.variables.get("PATH", _USUAL_PATH)
     if (
         records := await service.ask(f"{program}'s access to its scripts and keys", _CHECK, [path, *keys])
     ) is None:
         return {}
-    for key, one in zip(keys, questions, strict=True):
+    for key, question in zip(keys, questions, strict=True):
         problem = printable(records["problem"].get(key, ""))
-        if problem or one.check != "certificate":
+        if problem or question.check != "certificate":
             host.facts.permissions.append(
                 PermissionFact(
-                    program, service.fact.user, _USES[one.check], one.target, one.needed_by, problem
+                    program,
+                    service.fact.user,
+                    _USES[question.check],
+                    question.target,
+                    question.needed_by,
+                    problem,
                 )
             )
     return records["script"]
@@ -211,8 +222,13 @@ def _configured_commands(
             if name.endswith("_command") and value != "(disabled)":
                 yield name, value
     elif service.fact.program == "patroni":
-        sections = [one.get("postgresql") for one in (dynamic, service.document)]
-        stated = {key: value for one in sections if isinstance(one, Mapping) for key, value in one.items()}
+        sections = [source.get("postgresql") for source in (dynamic, service.document)]
+        stated = {
+            key: value
+            for section in sections
+            if isinstance(section, Mapping)
+            for key, value in section.items()
+        }
         callbacks = stated["callbacks"] if isinstance(stated.get("callbacks"), Mapping) else {}
         hooks = {name: stated.get(name) for name in ("pre_promote", "before_stop")} | dict(callbacks)
         yield from ((printable(str(name)), str(value)) for name, value in hooks.items() if value)
@@ -255,7 +271,8 @@ def _configured_files(
         )
         if (directory := dig(section, "bin_dir")) and not dig(section, "bin_name"):
             yield from (
-                _Question("run", posixpath.join(str(directory), one), "bin_dir") for one in _PATRONI_PROGRAMS
+                _Question("run", posixpath.join(str(directory), name), "bin_dir")
+                for name in _PATRONI_PROGRAMS
             )
 
 

@@ -55,9 +55,11 @@ async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
     with suppress(ConfigError):  # the review reports it
         sections = read_sections(Source("haproxy.cfg", haproxy.text))
         backends = {
-            one.name for one in sections if one.servers and one.leads_to != "other" and one.role == WRITE
+            section.name
+            for section in sections
+            if section.servers and section.leads_to != "other" and section.role == WRITE
         }
-        for row in (one for one in rows if one.get("pxname") in backends):
+        for row in (row for row in rows if row.get("pxname") in backends):
             state = row.get("status", "")
             if row.get("svname") == "BACKEND":
                 host.facts.dead_backends += [printable(row["pxname"])] * (state == "DOWN")
@@ -134,7 +136,7 @@ async def compare_pooler_users(hosts: Sequence[LiveHost]) -> None:
 
 def _are_different(first: str, second: str) -> bool:
     """A hash and a plain password may stand for the same one, so only secrets of the same form are compared."""
-    forms = {"".join(re.findall(r"^(?:md5|SCRAM-)", one)) for one in (first, second)}
+    forms = {"".join(re.findall(r"^(?:md5|SCRAM-)", secret)) for secret in (first, second)}
     return first != second and len(forms) == 1
 
 

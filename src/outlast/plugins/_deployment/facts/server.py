@@ -103,7 +103,7 @@ class ServerSession:
             self._host.facts.unobserved.append(subject)
             return {}
         free_kb = re.findall(r"(?m) (\d+) +\d+% ", records["fact"].get("free", ""))
-        server.free_bytes = min((int(one) << 10 for one in free_kb), default=None)
+        server.free_bytes = min((int(kilobytes) << 10 for kilobytes in free_kb), default=None)
         self._host.facts.server = server
         self._postgres.fact.files = [
             printable(named[key]) for key in ("config_file", "hba_file", "ident_file") if key in named
@@ -129,7 +129,7 @@ class ServerSession:
             for database in databases
             for login in self._logins
         ]
-        script = " ||\n".join([*(f"{{ {one}; }}" for one in commands), "answer="])
+        script = " ||\n".join([*(f"{{ {command}; }}" for command in commands), "answer="])
         records = await self._postgres.ask(
             subject, f'{script}\nrecord fact answer; printf %s "$answer"', [f"BEGIN READ ONLY;{query}"]
         )

@@ -162,7 +162,7 @@ class LiveHost:
 
     def service(self, program: str) -> LiveService | None:
         """Return the oldest process of a program."""
-        return next((one for one in self.services if one.fact.program == program), None)
+        return next((service for service in self.services if service.fact.program == program), None)
 
 
 async def survey(access: MachineAccess) -> LiveHost:
@@ -176,8 +176,8 @@ async def survey(access: MachineAccess) -> LiveHost:
     facts = ObservedHost(name, addresses)
     host = LiveHost(access, facts, found.get("addresses", ""), found.get("uid", "").strip() == "0")
     host.services = [one for pid in records["status"] if (one := _service(host, records, pid))]
-    facts.processes = [one.fact for one in host.services]
-    facts.units = list({one.name: one for one in _units(records, facts.processes)}.values())
+    facts.processes = [service.fact for service in host.services]
+    facts.units = list({unit.name: unit for unit in _units(records, facts.processes)}.values())
     for service in host.services:
         if all(unit.name != service.fact.unit for unit in facts.units):
             service.fact.unit = ""
@@ -243,7 +243,7 @@ def _listeners(table: str, pid: str, command: str) -> list[ListenerFact]:
         for address, port, users in re.findall(r"(?m)^LISTEN +\d+ +\d+ +(\S+?)(?:%\S+)?:(\d+) (.*)", table)
         if owner in users and re.fullmatch(r"\*|\[::\]|(?!127\.)[\d.]+", address)
     }
-    return [ListenerFact(*one) for one in sorted(found)]
+    return [ListenerFact(*place) for place in sorted(found)]
 
 
 def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]:
@@ -254,12 +254,12 @@ def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]
         name, words = shown.get("Id", asked).removesuffix(".service"), set(text.split())
         if not re.fullmatch(r"[\w@.-]+", name) or (name != asked and name in records["unit"]):
             continue  # an alias
-        own = [one.program for one in processes if one.unit == name]
+        own = [process.program for process in processes if process.unit == name]
         started = re.search(r"path=\S*/(\S+)", shown.get("ExecStart", ""))
         stem = re.sub(r"[-@]?\d.*|@.*", "", name)
-        named = [_PROGRAMS[one] for one in (started[1] if started else "", stem) if one in _PROGRAMS]
+        named = [_PROGRAMS[word] for word in (started[1] if started else "", stem) if word in _PROGRAMS]
         # A unit's processes can include a PostgreSQL that its program has started.
-        programs = [*named, *sorted(own, key=lambda one: one == "postgres"), ""]
+        programs = [*named, *sorted(own, key=lambda program: program == "postgres"), ""]
         yield UnitFact(
             name,
             programs[0],
@@ -295,15 +295,19 @@ def _stated_files(service: LiveService) -> list[str]:
     named = _FILE_OPTION.findall("\0".join(service.argv[1:]))
     named += filter(None, [service.variables.get("ETCD_CONFIG_FILE")])
     if program in ("patroni", "pgbouncer", "zookeeper"):
-        positional = [one for one in service.argv[1:] if one.endswith((".ini", ".yml", ".yaml", ".cfg"))]
+        positional = [
+            argument for argument in service.argv[1:] if argument.endswith((".ini", ".yml", ".yaml", ".cfg"))
+        ]
         is_program = posixpath.basename(last) in ("patroni", "patroni.py") and not last.startswith("/etc/")
         named = positional or ([] if last.startswith("-") or is_program else [last])
-    paths = [posixpath.normpath(posixpath.join(service.directory, one)) for one in named]
+    paths = [posixpath.normpath(posixpath.join(service.directory, path)) for path in named]
     return paths or list(_USUAL_FILES.get(program, ()))
 
 
 async def _read_configurations(host: LiveHost) -> None:
-    stated = [(one, _stated_files(one)) for one in host.services if one.fact.program != "postgres"]
+    stated = [
+        (service, _stated_files(service)) for service in host.services if service.fact.program != "postgres"
+    ]
     if not (wanted := sorted({path for _, paths in stated for path in paths})):
         return
     records = await ask(host.access, _READ, wanted)

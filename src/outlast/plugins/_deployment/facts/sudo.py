@@ -40,7 +40,7 @@ async def sudo_problems(
     if not records or not (listing := records["fact"].get("rules", "")).strip():
         host.facts.unobserved.append(f"the sudo rules of {service.fact.user}")
         return {}
-    for call in (one for one in calls if not _is_literal(one)):
+    for call in (call for call in calls if not _is_literal(call)):
         fitting = [pattern for pattern, _ in _rules(listing) if _fits(pattern, call)]
         if fitting and all(" " in pattern for pattern in fitting):
             host.facts.unobserved.append(f"whether sudo allows the computed arguments of {call.program}")

@@ -34,7 +34,7 @@ def startup_of(host: LiveHost) -> Startup:
     """Return a host's services. One that its condition or its own switch keeps from running is left out."""
     facts, startup = host.facts, Startup()
     running = {unit.name for unit in facts.units if unit.state == "running"}
-    for service in filter(lambda one: _lacks_unit(host, one), host.services):
+    for service in filter(lambda process: _lacks_unit(host, process), host.services):
         if unit := _usual_unit(host, service):
             running.add(unit.name)
         else:
@@ -56,8 +56,8 @@ def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
     if program == "postgres" and host.facts.runs("patroni"):
         return False
     if program == "postgres" and any(
-        one.program == "patroni" and one.is_enabled and one.state in ("stopped", "failed")
-        for one in host.facts.units
+        unit.program == "patroni" and unit.is_enabled and unit.state in ("stopped", "failed")
+        for unit in host.facts.units
     ):
         return False  # its Patroni has died, and only Patroni could build it in a lab
     return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)

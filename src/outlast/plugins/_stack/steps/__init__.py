@@ -46,14 +46,14 @@ def _is_patroni_config(edit: FileEdit) -> bool:
 
 def _server_parameters(before: Stack, after: Stack) -> dict[str, dict[str, object]]:
     """Return the parameters that change on the servers that Patroni does not manage, by host."""
-    managed = {one.host.name for one in running(after, "patroni")}
-    old = {one.host.name: one.settings() for one in running(before, "postgres")}
+    managed = {service.host.name for service in running(after, "patroni")}
+    old = {service.host.name: service.settings() for service in running(before, "postgres")}
     return {
-        one.host.name: {
+        service.host.name: {
             path[0]: value
-            for path, value in changed_keys(old.get(one.host.name, {}), one.settings()).items()
+            for path, value in changed_keys(old.get(service.host.name, {}), service.settings()).items()
             if value is not None
         }
-        for one in running(after, "postgres")
-        if one.host.name not in managed
+        for service in running(after, "postgres")
+        if service.host.name not in managed
     }

@@ -28,7 +28,7 @@ def is_server_file(edit: FileEdit) -> bool:
     path = PurePosixPath(edit.stack_path)
     main_files = edit.host.matching("*/postgresql.conf") + edit.host.matching("*/postgresql.base.conf")
     is_included = path.suffix == ".conf" and any(
-        path.is_relative_to(PurePosixPath(one).parent) for one in main_files
+        path.is_relative_to(PurePosixPath(file).parent) for file in main_files
     )
     return path.name in _SERVER_FILES or (is_included and owner_of(edit, by_directory=False) is None)
 
@@ -42,7 +42,7 @@ def owner_of(edit: FileEdit, *, by_directory: bool = True) -> HostService | None
     services, path = services_of(edit.host), edit.stack_path
     for service in services:
         unit_files = (line.path for lines in service.unit.directives.values() for line in lines)
-        variable_files = (one.lstrip("-") for one in service.unit.all("EnvironmentFile"))
+        variable_files = (entry.lstrip("-") for entry in service.unit.all("EnvironmentFile"))
         config = "" if service.program == "postgres" else service.config
         if path in (config, *unit_files, *variable_files):
             return service
@@ -59,4 +59,4 @@ def changes_process(edit: FileEdit) -> bool:
     if is_unit_file(edit):
         return bool(edit.keys.intersection(_READ_AT_START))
     owner = owner_of(edit)
-    return bool(owner and edit.path in (one.lstrip("-") for one in owner.unit.all("EnvironmentFile")))
+    return bool(owner and edit.path in (entry.lstrip("-") for entry in owner.unit.all("EnvironmentFile")))

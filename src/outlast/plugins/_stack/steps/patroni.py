@@ -77,7 +77,7 @@ class PatroniRollout:
         self._server_keys = {key.lower() for edit in server_edits for key in edit.keys}
         self._before, self._after, self._edits = before, after, edits
         self._nodes = [PatroniHost.of(service) for service in running(after, "patroni")]
-        old = {one.host.name: PatroniHost.of(one) for one in running(before, "patroni")}
+        old = {service.host.name: PatroniHost.of(service) for service in running(before, "patroni")}
         self._dynamic = changed_keys(dynamic_settings(before), dynamic_settings(after))
         self._own = {
             node.name: changed_keys(old.get(node.name, node).settings, node.settings) for node in self._nodes
@@ -216,11 +216,11 @@ class PatroniRollout:
         def edit(node: PatroniHost) -> list[str]:
             check = ["sh", "-c", f"{LOAD_FUNCTIONS}; ctl list"]
             edits = (
-                one
-                for one in self._edits
-                if one.host.name == node.name and one.stack_path == node.service.config
+                edit
+                for edit in self._edits
+                if edit.host.name == node.name and edit.stack_path == node.service.config
             )
-            return [line for one in edits for line in edit_command(one, check)]
+            return [line for edit in edits for line in edit_command(edit, check)]
 
         def reload(node: PatroniHost) -> list[str]:
             if self._restart_files(node) or all(path[0] == "bootstrap" for path in self._own[node.name]):

@@ -52,7 +52,7 @@ class PatroniHost:
     def patronictl(self) -> list[str]:
         """The program, which is beside the one that the user's own unit starts."""
         host, starts = self.service.host, self.service.unit.directives.get("ExecStart", ())
-        argv = self.service.argv if any(host.files[one.path].origin for one in starts) else []
+        argv = self.service.argv if any(host.files[start.path].origin for start in starts) else []
         programs = [
             path for path in map(PurePosixPath, argv[:2]) if re.fullmatch(r"patroni|python[\d.]*", path.name)
         ]
@@ -79,7 +79,11 @@ def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
         stack.observed.host(host) if stack.observed else None,
         Path(stack.origin, "versions.txt"),
     )
-    texts = [one.version for one in (observed.processes if observed else ()) if one.program == "patroni"]
+    texts = [
+        process.version
+        for process in (observed.processes if observed else ())
+        if process.program == "patroni"
+    ]
     if listing.is_file():
         texts += re.findall(rf"(?m)^{re.escape(host)} patroni:(.*)", listing.read_text(errors="replace"))
     found = re.search(r"\d+(\.\d+)+", " ".join(texts))
@@ -89,10 +93,10 @@ def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
 def functions(node: PatroniHost, nodes: Sequence[PatroniHost]) -> str:
     """Return a host's shell functions. They ask the running cluster, because roles change."""
     members = "|".join(
-        re.sub(r"([][.*+?(){}|^$\\])", r"\\\1", host_facts(one.service.host)["member"]) for one in nodes
+        re.sub(r"([][.*+?(){}|^$\\])", r"\\\1", host_facts(node.service.host)["member"]) for node in nodes
     )
     streaming = shlex.quote(f'"application_name": "({members})"[^}}]*"state": "streaming"[^}}]*')
-    urls = shlex.join(one.api_url for one in nodes)
+    urls = shlex.join(node.api_url for node in nodes)
     signal = shlex.quote(f"{host_facts(node.service.host)['data']}/standby.signal")
     return f"""\
 {WAIT_FOR}

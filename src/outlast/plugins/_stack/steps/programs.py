@@ -35,8 +35,8 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
         text = f"Edit the files of {subject}" if not subject.startswith("/") else f"Edit {subject}"
         if "restart" in verbs:
             checks = {
-                one.host.name: [f"systemctl is-active {shlex.quote(one.unit.name)}"]
-                for one in running(stack, subject)
+                service.host.name: [f"systemctl is-active {shlex.quote(service.unit.name)}"]
+                for service in running(stack, subject)
             }
             steps += host_steps(f"Check that {subject} runs everywhere, before one host restarts it.", checks)
             text += ", and restart it. That closes its connections"
@@ -44,7 +44,9 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
             text += ", and reload it. Open sessions may keep the old settings"
         text += "."
         if any(
-            is_unit_file(one) and not one.path.startswith("/etc/") for own in by_host.values() for one in own
+            is_unit_file(service) and not service.path.startswith("/etc/")
+            for own in by_host.values()
+            for service in own
         ):
             text += " An upgrade of its package can undo the edit of its unit."
         steps += host_steps(text, {host: _command(own) for host, own in by_host.items()})

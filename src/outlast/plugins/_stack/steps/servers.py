@@ -51,12 +51,12 @@ def function_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
 
 
 def _sql(stack: Stack, host: StackHost) -> str:
-    services = {one.program: one for one in services_of(host)}
+    services = {service.program: service for service in services_of(host)}
     if service := services.get("patroni"):
         section = patroni_settings(service).get("postgresql")
         stated = (section, dynamic_settings(stack).get("postgresql"))
         sockets = next(
-            filter(None, (dig(one, "parameters", "unix_socket_directories") for one in stated)), ""
+            filter(None, (dig(value, "parameters", "unix_socket_directories") for value in stated)), ""
         )
         directory = str(dig(section, "bin_dir") or "")
     else:
@@ -102,13 +102,15 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
 
 def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
     servers = [
-        one for one in running(stack, "postgres") if one.host.name in hosts and one.unit.all("ExecStart")
+        service
+        for service in running(stack, "postgres")
+        if service.host.name in hosts and service.unit.all("ExecStart")
     ]
     repmgr = {
-        one.host.name: shlex.join(
-            ["runuser", "-u", one.unit.get("User", "postgres"), "--", "repmgr", "-f", one.config]
+        service.host.name: shlex.join(
+            ["runuser", "-u", service.unit.get("User", "postgres"), "--", "repmgr", "-f", service.config]
         )
-        for one in running(stack, "repmgrd")
+        for service in running(stack, "repmgrd")
     }
     is_pending = "is_true 'bool_or(pending_restart) FROM pg_settings'"
     standbys, primary = {}, {}

@@ -61,7 +61,7 @@ async def provide_patroni(spec: ClusterSpec, stack: Stack, progress: Callable[[s
     if "patroni" in spec.bin:
         return
     needs_raft = uses_raft(stack)
-    for version in dict.fromkeys(_wanted_patroni(one.host) for one in running(stack, "patroni")):
+    for version in dict.fromkeys(_wanted_patroni(service.host) for service in running(stack, "patroni")):
         if installed_patroni(version, needs_raft=needs_raft) or not can_fetch_patroni(version):
             continue
         lack = f"Patroni {version}{' with pysyncobj' if needs_raft else ''} is not installed"

@@ -109,7 +109,9 @@ def own_patroni(program: Path) -> PatroniBuild:
         words = script.readline(1000).decode(errors="replace").removeprefix("#!").split()
     # pip starts a script through sh if the path of its Python is long.
     pythons = (*words[:1], str(program.resolve().with_name("python3")))
-    for python in (one for one in pythons if "python" in Path(one).name and os.access(one, os.X_OK)):
+    for python in (
+        python for python in pythons if "python" in Path(python).name and os.access(python, os.X_OK)
+    ):
         try:
             version, file, has_raft, *prefixes = json.loads(printed_by(python, "-I", "-c", _DESCRIBE))
         except ValueError:

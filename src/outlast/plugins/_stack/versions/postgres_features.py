@@ -61,7 +61,7 @@ def _settings(stack: Stack, host: StackHost) -> str:
 
 def lacking_features(stack: Stack, postgres: PostgresInstall) -> list[BuildFeature]:
     """Return the features that the files use and a build lacks."""
-    text = "\n".join(_settings(stack, one.host) for one in running(stack, "patroni", "postgres"))
+    text = "\n".join(_settings(stack, service.host) for service in running(stack, "patroni", "postgres"))
     server = postgres.bin_dir / "postgres"
     return [
         feature
@@ -93,7 +93,7 @@ def require_features(stack: Stack, postgres: PostgresInstall) -> None:
 
 def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[LabDifference]:
     """Replace the values that a build lacks in the lab's copies of the files, and yield a difference for each."""
-    for feature in (one for one in lacking_features(stack, postgres) if one.substitute):
+    for feature in (feature for feature in lacking_features(stack, postgres) if feature.substitute):
         changed = []
         for host in stack.hosts:
             for path, file in host.files.items():

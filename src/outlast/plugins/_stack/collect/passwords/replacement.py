@@ -111,7 +111,7 @@ class Passwords:
             return base64.b64encode(f"{place.user}:{self._new[place.value]}".encode()).decode()
         if place.form != "pcp" and not _HASH.fullmatch(place.value):
             return self._new[place.value]
-        password = next((one for one in self._known if _is_hash_of(place, one)), None)
+        password = next((secret for secret in self._known if _is_hash_of(place, secret)), None)
         new = self._new[password or f"\0{place.user or place.value}"]
         if password is None:
             self.notes.add(

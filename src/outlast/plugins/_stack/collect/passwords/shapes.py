@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._secrets import _PRIVATE_KEY_SHAPE, _TOKEN_SHAPE
+from outlast._secrets import PRIVATE_KEY_SHAPE, TOKEN_SHAPE
 from outlast.plugins._stack.collect.passwords import values
 from outlast.plugins._stack.collect.passwords.names import NameKind, name_kind
 from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _TOKEN: Final = re.compile(
-    rf"""{_TOKEN_SHAPE}
+    rf"""{TOKEN_SHAPE}
     | (?<=/bot)\d{{5,12}}:[\w-]+ | \b\d{{5,12}}:AA[\w-]{{20,}}  # Telegram
     | \bs\.[A-Za-z\d]{{24}}\b  # Vault
     | \$(?:2[aby]|[156y]|apr1)\$ [\w$./=]{{20,}}  # crypt(3)
@@ -37,7 +37,7 @@ _PUBLIC_DATA: Final = re.compile(
 
 
 def private_keys(file: SourceFile) -> Iterator[SecretPlace]:
-    for match in re.finditer(_PRIVATE_KEY_SHAPE, file.text):
+    for match in re.finditer(PRIVATE_KEY_SHAPE, file.text):
         yield SecretPlace(*match.span(), match[0])
 
 
