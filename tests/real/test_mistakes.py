@@ -1,9 +1,9 @@
 """No mistake on a running cluster passes."""
 
 import pytest
-from judge.mistakes import PATRONI_MISTAKES, REPMGR_MISTAKES
+from judge.mistakes import ARCHIVE_MISTAKES, PATRONI_MISTAKES, REPMGR_MISTAKES
 
-MISTAKES = {"hardened": PATRONI_MISTAKES, "repmgr": REPMGR_MISTAKES}
+MISTAKES = {"hardened": PATRONI_MISTAKES, "repmgr": REPMGR_MISTAKES, "debian": ARCHIVE_MISTAKES}
 
 
 @pytest.mark.xdist_group("hardened")

@@ -74,6 +74,11 @@ END
 """
 
 
+def _etcd_alarm(action: str) -> str:
+    request = f'{{"action": "{action}", "memberID": "1", "alarm": "NOSPACE"}}'
+    return f"curl -sf -d '{request}' http://127.0.0.1:2379/v3/maintenance/alarm\n"
+
+
 def _firewall(rules: str) -> str:
     return f"echo 'flush ruleset; {rules}' > /etc/nftables.conf; systemctl restart nftables\n"
 
@@ -85,6 +90,7 @@ _CLOSED_PORT = (
 _DROP_IN = "/etc/systemd/system/patroni.service.d/harden.conf"
 _KEEPALIVED = "/etc/keepalived/keepalived.conf"
 _WAL = "/var/lib/postgresql/15/main/pg_wal"
+_AUTO_CONF = "/var/lib/postgresql/15/main/postgresql.auto.conf"
 _USERS = "/etc/pgbouncer/userlist.txt"
 _REPMGR_LOG = "/var/log/postgresql/repmgr.log"
 _HAS_SYNC_STANDBY = "curl -s http://localhost:8008/cluster | grep -q sync_standby"
@@ -193,6 +199,24 @@ PATRONI_MISTAKES = (
         "sed -i '/^shop = /s/ connect_query=.*//' /etc/pgbouncer/pgbouncer.ini; systemctl restart pgbouncer",
         "synchronous_commit",
     ),
+    # etcd refuses new keys, so no standby can take the leader key. The leader's lease is still renewed.
+    Mistake("etcd-alarm", (FIRST,), _etcd_alarm("ACTIVATE"), _etcd_alarm("DEACTIVATE"), "NOSPACE"),
+    # After its promotion, the node waits for a standby that does not exist.
+    Mistake(
+        "altered-standby-names",
+        STANDBYS,
+        _sql("alter system set synchronous_standby_names = 'db0'"),
+        _sql("alter system reset synchronous_standby_names; select pg_reload_conf()"),
+        "synchronous_standby_names",
+    ),
+    # The reload that follows a promotion is rejected, so the new primary waits for no standby.
+    Mistake(
+        "unparsable-setting",
+        STANDBYS,
+        f"echo 'work_mem == 8 MB' >> {_AUTO_CONF}",
+        f"sed -i /work_mem/d {_AUTO_CONF}",
+        r"auto\.conf",
+    ),
 )
 
 REPMGR_MISTAKES = (
@@ -213,6 +237,8 @@ REPMGR_MISTAKES = (
         f"chown postgres: {_REPMGR_LOG}",
         r"repmgr\.log|log_file",
     ),
+    # Nothing watches the primary.
+    Mistake("suspended-repmgrd", STANDBYS, "pkill -STOP -x repmgrd", "pkill -CONT -x repmgrd", "repmgrd"),
     # The standbys were registered with priority 0, and not again after their files changed.
     Mistake(
         "registered-priority",
@@ -221,5 +247,16 @@ REPMGR_MISTAKES = (
         _sql("update repmgr.nodes set priority = 110 - 10 * node_id", "repmgr"),
         "priority",
         is_shared=True,
+    ),
+)
+
+ARCHIVE_MISTAKES = (
+    # The backup share is not mounted, so a promoted standby cannot archive.
+    Mistake(
+        "missing-share",
+        STANDBYS,
+        "mount -t tmpfs empty /var/lib/pgbackrest",
+        "umount /var/lib/pgbackrest",
+        "archive",
     ),
 )

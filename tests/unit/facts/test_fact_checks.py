@@ -53,6 +53,12 @@ def role(value, name="app"):
     return ("db1", "server", "role_settings", [setting])
 
 
+def altered_names(value):
+    return ("db2", "server", "altered_standby_names", value)
+
+
+MEMBERS = ("db1", "manager", "members", ["db1", "db2", "db3"])
+SYNCHRONOUS = ("db1", "manager", "is_synchronous", True)
 ASYNCHRONOUS = ("db1", "server", "settings", "synchronous_standby_names", "")
 FENCE = "/usr/local/bin/fence.sh"
 
@@ -79,6 +85,14 @@ FENCE = "/usr/local/bin/fence.sh"
         ([("db2", "connections", 7000, "result", "timed out")], []),
         ([("db3", "logins", "replication", "error", "no pg_hba.conf entry")], ["error login-refused db3"]),
         ([("db3", "logins", "rewind", "error", "no pg_hba.conf entry")], ["warning rewind-refused db3"]),
+        ([("db2", "processes", "patroni", "is_suspended", True)], ["error process-suspended db2"]),
+        ([MEMBERS, ("db3", "member_name", "db3")], []),
+        ([MEMBERS, ("db3", "member_name", "db4")], ["error not-a-member db3"]),
+        ([MEMBERS, SYNCHRONOUS, altered_names("")], ["error standby-names-altered db2"]),
+        ([MEMBERS, altered_names("gone")], ["error standby-names-altered db2"]),
+        ([MEMBERS, altered_names("ANY 1 (db1, db3)")], []),
+        ([("db2", "server", "rejected_lines", ["/etc/pg_hba.conf:4"])], ["error line-rejected db2"]),
+        ([("db1", "quorum", "alarms", ["NOSPACE"])], ["error dcs-alarm db1"]),
         ([("db1", "quorum", "members", 4)], ["error dcs-members-down db1"]),
         ([("db1", "quorum", {"members": 5, "reachable": 4})], []),
         ([("db1", "manager", "is_paused", True)], ["error manager-paused db1"]),

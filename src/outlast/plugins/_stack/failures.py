@@ -139,10 +139,16 @@ class StackFailures(FailureCatalog):
             yield UntestedItem(
                 f"The loss of {self.spec.services[0].name}", "no other host can take its place"
             )
-        yield UntestedItem(
-            "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
-            "the lab's hosts allow everything",
-        )
+        if stack_of(self.spec).observed:
+            yield UntestedItem(
+                "SELinux and AppArmor rules, and whether other hosts accept an SSH key",
+                "outlast collect does not observe these, and the lab's hosts allow everything",
+            )
+        else:
+            yield UntestedItem(
+                "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
+                "the lab's hosts allow everything; outlast collect checks these on yours",
+            )
         if model_of(self.spec) is None:
             yield UntestedItem("Known weaknesses of your settings", "Outlast cannot import these files")
             if self._can_switch and len(self.standbys) > 1:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -51,7 +52,17 @@ class FactProblem:
 
 def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
     """Return what is wrong on some hosts, errors first."""
-    checks = (_services, _permissions, _watchdog, _connections, _manager, _server, _durability, _routes)
+    checks = (
+        _services,
+        _permissions,
+        _watchdog,
+        _connections,
+        _manager,
+        _membership,
+        _server,
+        _durability,
+        _routes,
+    )
     found = [problem for check in checks for host in hosts for problem in check(host, hosts)]
     found += [*_candidates(hosts), *_virtual_addresses(hosts)]
     return sorted(found, key=lambda problem: not problem.is_error)
@@ -98,6 +109,9 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
         yield FactProblem("manager-absent", host.name, {"program": manager})
     if host.runs("patroni") and host.processes and not host.runs("postgres"):
         yield FactProblem("server-stopped", host.name)
+    for process in host.processes:
+        if process.is_suspended:
+            yield FactProblem("process-suspended", host.name, {"program": process.program})
     for process in (process for process in host.processes if process.program != "postgres"):
         if not any(unit.program == process.program and unit.is_enabled for unit in host.units):
             yield FactProblem("service-not-enabled", host.name, {"program": process.program})
@@ -161,6 +175,8 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
     if quorum and quorum.reachable < quorum.members and quorum.reachable - 1 <= quorum.members // 2:
         counts = {"reachable": quorum.reachable, "members": quorum.members}
         yield FactProblem("dcs-members-down", host.name, counts)
+    for alarm in quorum.alarms if quorum else ():
+        yield FactProblem("dcs-alarm", host.name, {"alarm": alarm})
 
 
 def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
@@ -183,6 +199,31 @@ def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fac
         yield FactProblem("sync-not-in-force", host.name)
 
 
+def _membership(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    """Compare a node with the members that the primary's Patroni sees."""
+    if (server := host.server) is None:
+        return
+    primary = _primary_of(server, hosts)
+    manager = primary.manager if primary else None
+    if manager is None or not manager.members:
+        return
+    if host.member_name and host.member_name not in manager.members:
+        yield FactProblem("not-a-member", host.name, {"member": host.member_name})
+    if (names := server.altered_standby_names) is not None:
+        others = {member.lower() for member in manager.members if member != host.member_name}
+        listed = set(re.findall(r"[\w.*-]+", names.lower()))
+        if manager.is_synchronous or (listed and not listed & {"*", *others}):
+            yield FactProblem("standby-names-altered", host.name)
+
+
+def _primary_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> ObservedHost | None:
+    """Return the first primary of a server's cluster."""
+    for host in hosts:
+        if host.server and _is_primary(host) and host.server.system_identifier == server.system_identifier:
+            return host
+    return None
+
+
 def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     if (server := host.server) is None:
         return
@@ -195,15 +236,13 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
         yield FactProblem("replay-paused", host.name)
     if server.free_bytes is not None and server.free_bytes < FREE_BYTES_MIN:
         yield FactProblem("disk-full", host.name, {"megabytes": server.free_bytes >> 20})
+    for place in server.rejected_lines:
+        yield FactProblem("line-rejected", host.name, {"place": place})
     if server.pending_restart:
         yield FactProblem("pending-restart", host.name, {"names": ", ".join(server.pending_restart)})
     if _is_primary(host):
-        first = next(
-            node
-            for node in hosts
-            if node.server and _is_primary(node) and node.server.system_identifier == server.system_identifier
-        )
-        if first is not host:
+        first = _primary_of(server, hosts)
+        if first and first is not host:
             yield FactProblem("two-primaries", host.name, {"other": first.name})
         yield from _primary(host, server)
 

@@ -20,6 +20,7 @@ record fact now; date +%s
 """
 _ETCD: Final = r"""
 record page members; get "$1/v3/cluster/member/list" "$2" "$3" {}
+record page alarms; get "$1/v3/maintenance/alarm" "$2" "$3" '{"action": "GET"}'
 record page metrics; get "$1/metrics" "$2" "$3" | grep -E '^etcd_(network_active_peers|server_has_leader)'
 """
 _REPMGR: Final = """
@@ -60,6 +61,7 @@ def _local_url(scheme: str, listen: str) -> str:
 async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer:
     """Record what Patroni's REST API reports about this node."""
     api, subject = patroni.document.get("restapi"), "Patroni's own status"
+    host.facts.member_name = printable(str(patroni.document.get("name") or ""))
     url = _local_url("https" if dig(api, "certfile") else "http", str(dig(api, "listen") or ":8008"))
     client = patroni.document["ctl"] if dig(patroni.document, "ctl", "certfile") else api
     keys = [str(dig(client, key) or "") for key in ("certfile", "keyfile")]
@@ -91,6 +93,7 @@ async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer
             member.get("role") in ("sync_standby", "quorum_standby", "standby_leader") for member in members
         ),
         is_synchronous=is_synchronous,
+        members=[printable(str(member.get("name"))) for member in members],
         maximum_lag_bytes=_integer(dynamic.get("maximum_lag_on_failover"), 1 << 20),
     )
     return ManagerAnswer(_patroni_logins(patroni, members, dynamic), dynamic)
@@ -174,7 +177,9 @@ async def observe_etcd(host: LiveHost, etcd: LiveService) -> None:
         return
     learners = {f"{_integer_id(member):x}" for member in members if dig(member, "isLearner")}
     peers = set(re.findall(r'(?m)Remote="(\w+)"\} 1$', metrics)) - learners
-    host.facts.quorum = QuorumFact(len(members) - len(learners), len(peers) + 1)
+    alarms = dig(parsed(records["page"].get("alarms")), "alarms") or ()
+    names = sorted({printable(str(dig(alarm, "alarm"))) for alarm in alarms})
+    host.facts.quorum = QuorumFact(len(members) - len(learners), len(peers) + 1, names)
 
 
 def _integer_id(member: object) -> int:

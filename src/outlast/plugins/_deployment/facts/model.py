@@ -57,6 +57,7 @@ class ProcessFact:
         changed_files: Those that were changed after it started, or after HAProxy's last reload.
         version: What the running program reports, or "".
         dialled_ports: The ports on other hosts that its configuration names.
+        is_suspended: Whether a signal has stopped it. systemd still calls its unit active.
     """
 
     program: str
@@ -67,6 +68,7 @@ class ProcessFact:
     version: str = ""
     listeners: list[ListenerFact] = field(default_factory=list)
     dialled_ports: list[int] = field(default_factory=list)
+    is_suspended: bool = False
 
 
 @dataclass(slots=True)
@@ -81,7 +83,7 @@ class PermissionFact:
 
     program: str
     user: str
-    use: Literal["run", "read", "write", "sudo", "ssh", "certificate"]
+    use: Literal["run", "read", "write", "sudo", "ssh", "certificate", "archive"]
     target: str
     needed_by: str
     problem: str = ""
@@ -166,6 +168,8 @@ class ServerFact:
         application_roles: The roles other than superusers that have sessions, the busiest first.
         is_receiving: Whether a standby streams from its upstream.
         free_bytes: For the data directory or the WAL, whichever has less.
+        rejected_lines: The places in its configuration files that it cannot parse or apply, as ``FILE:LINE``.
+        altered_standby_names: What ALTER SYSTEM has set synchronous_standby_names to, or None.
     """
 
     system_identifier: str
@@ -181,6 +185,8 @@ class ServerFact:
     is_receiving: bool
     is_replay_paused: bool
     free_bytes: int | None = None
+    rejected_lines: list[str] = field(default_factory=list)
+    altered_standby_names: str | None = None
 
 
 @dataclass(slots=True)
@@ -200,6 +206,7 @@ class ManagerFact:
         barred_by: Why the node is never promoted, such as its tag, or "".
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
         lacks_sync_standby: Patroni is in synchronous mode, and the DCS names no synchronous standby.
+        members: The names of Patroni's members in the DCS.
     """
 
     name: Literal["patroni", "repmgr"]
@@ -211,14 +218,20 @@ class ManagerFact:
     lacks_sync_standby: bool = False
     maximum_lag_bytes: int | None = None
     is_synchronous: bool = False
+    members: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
 class QuorumFact:
-    """The voting members of etcd, and how many of them one member reaches, including itself."""
+    """The voting members of etcd, and how many of them one member reaches, including itself.
+
+    Attributes:
+        alarms: Such as NOSPACE. etcd refuses writes while it has one.
+    """
 
     members: int
     reachable: int
+    alarms: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -243,6 +256,7 @@ class ObservedHost:
         dead_backends: HAProxy's backends for writes that have no server up.
         faulted_instances: keepalived's instances that cannot take their address.
         unlogged_table: One such table of the primary, or "".
+        member_name: The name in Patroni's configuration, or "".
         unobserved: What could not be observed.
     """
 
@@ -265,6 +279,7 @@ class ObservedHost:
     dead_backends: list[str] = field(default_factory=list)
     faulted_instances: list[str] = field(default_factory=list)
     unlogged_table: str = ""
+    member_name: str = ""
     unobserved: list[str] = field(default_factory=list)
 
     def runs(self, *programs: str) -> bool:

@@ -48,6 +48,15 @@ check_ssh() {
   for key in $keys; do is_open_to "$key" 077 || return; done
   echo "ssh ignores $key, because $(why "$key")"
 }
+check_archive() { [ -d "$1" ] && [ -w "$1" ] || why "$1"; }
+check_stanza() {
+  for file in /etc/pgbackrest/pgbackrest.conf /etc/pgbackrest.conf; do [ ! -e "$file" ] || break; done
+  [ -e "$file" ] && [ -z "$(ls /etc/pgbackrest/conf.d)" ] || return
+  [ -r "$file" ] || { echo "it cannot read $file: $(why "$file")"; return; }
+  ! grep -qE '^ *repo[0-9]*-(host|type)' "$file" || return
+  repository=$(sed -n 's/^ *repo1\{0,1\}-path *= *\([^ ]*\).*/\1/p' "$file" | tail -1)
+  check_archive "${repository:-/var/lib/pgbackrest}/archive/$1" | sed "s/^/the stanza is unusable: /"
+}
 check_script() { check_read "$1"; }
 check_run() {
   if [ "${1#/}" = "$1" ]; then
@@ -92,6 +101,7 @@ _USES: Final[Mapping[str, Any]] = {
     **dict.fromkeys(("run", "secure"), "run"),
     **dict.fromkeys(("read", "key", "script"), "read"),
     **dict.fromkeys(("write", "data"), "write"),
+    **dict.fromkeys(("archive", "stanza"), "archive"),
     "ssh": "ssh",
     "certificate": "certificate",
 }
@@ -251,6 +261,8 @@ def _configured_files(
         yield from (_Question("read", settings[name], name) for name in names if name in settings)
         if host.service("patroni") and "config_file" in settings:
             yield _Question("write", settings["config_file"], "Patroni")
+        if settings.get("archive_mode") in ("on", "always"):
+            yield from _archives(settings.get("archive_command", ""))
         names = ("ssl_cert_file", "ssl_key_file", "ssl_ca_file") if settings.get("ssl") == "on" else ()
         keys = [
             (name, posixpath.join(service.directory, settings[name])) for name in names if settings.get(name)
@@ -274,6 +286,15 @@ def _configured_files(
                 _Question("run", posixpath.join(str(directory), name), "bin_dir")
                 for name in _PATRONI_PROGRAMS
             )
+
+
+def _archives(command: str) -> Iterator[_Question]:
+    """A standby does not archive, so nothing shows that it could not until it is promoted."""
+    if stanza := re.fullmatch(r"\S*pgbackrest +--stanza[= ]([\w.-]+) +archive-push +%p", command.strip()):
+        yield _Question("stanza", stanza[1], "archive_command")
+    elif not re.search(r"\b(ssh|mkdir|install|aws|gsutil|hdfs|docker)\b", command):
+        for directory in re.findall(r"""(?:^|[\s>"'])(/[\w./-]+)/%f""", command):
+            yield _Question("archive", directory, "archive_command")
 
 
 def _logs(service: LiveService, server_settings: Mapping[str, str]) -> Iterator[_Question]:

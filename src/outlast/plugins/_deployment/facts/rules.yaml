@@ -27,6 +27,18 @@ server-stopped:
   summary: "{host} runs Patroni, but not PostgreSQL"
   consequence: This node cannot take over.
   correction: Read Patroni's log on {host}.
+process-suspended:
+  severity: error
+  bars_promotion: true
+  summary: The process of {program} on {host} is suspended
+  consequence: It does nothing, although its service counts as active.
+  correction: Find out what stopped it, and restart its service.
+not-a-member:
+  severity: error
+  bars_promotion: true
+  summary: Patroni runs on {host}, but the primary sees no member named {member}
+  consequence: This node is not promoted, and does not follow a new primary.
+  correction: Read Patroni's log on {host}, and compare its scope, namespace and DCS with the primary's.
 cannot-run: &permission
   severity: error
   bars_promotion: true
@@ -52,6 +64,11 @@ cannot-ssh:
   <<: *permission
   summary: "{program} on {host} cannot use ssh for {needed_by} as {user}: {problem}"
   correction: Give {user} a key with the mode 0600 that the other hosts accept.
+cannot-archive:
+  severity: error
+  summary: "PostgreSQL on {host} cannot archive to {target} as {user}: {problem}"
+  consequence: While this node is the primary, WAL fills its disk, and the archive lacks its commits.
+  correction: Mount or create the archive on {host}, and let {user} write to it.
 cannot-certificate:
   severity: warning
   summary: "{program} on {host} uses the certificate {target} for {needed_by}, but {problem}"
@@ -109,6 +126,11 @@ dcs-members-down:
   summary: etcd on {host} reaches only {reachable} of its {members} voting members
   consequence: The DCS loses its quorum with one more member, and then no standby is promoted.
   correction: Start the missing members, or remove them with etcdctl member remove.
+dcs-alarm:
+  severity: error
+  summary: etcd on {host} has the alarm {alarm}
+  consequence: The leader can still renew its lease, but no standby can write the leader key.
+  correction: Remove the cause, such as with etcdctl compact and defrag, and then run etcdctl alarm disarm.
 dcs-unreachable:
   severity: error
   bars_promotion: true
@@ -131,6 +153,11 @@ sync-not-in-force:
   summary: Patroni is in synchronous mode, but PostgreSQL on the primary {host} waits for no standby
   consequence: Commits are acknowledged before a standby has them, so a failover can lose them.
   correction: Compare synchronous_standby_names with patronictl list, and read Patroni's log on {host}.
+standby-names-altered:
+  severity: error
+  summary: ALTER SYSTEM has set synchronous_standby_names on {host}
+  consequence: That overrides Patroni. As the primary, this node blocks commits, or waits for other standbys than Patroni promotes.
+  correction: Run ALTER SYSTEM RESET synchronous_standby_names on {host}, and reload PostgreSQL.
 standby-barred:
   severity: error
   bars_promotion: true
@@ -176,6 +203,11 @@ disk-full:
   summary: PostgreSQL on {host} has only {megabytes} MB of free disk space
   consequence: The server stops when it cannot write WAL.
   correction: Free some space.
+line-rejected:
+  severity: error
+  summary: PostgreSQL on {host} rejects {place}
+  consequence: The server does not start again, and a reload, such as for a promotion, may change nothing.
+  correction: Correct that line. The views pg_file_settings and pg_hba_file_rules give the reason.
 pending-restart:
   severity: warning
   summary: PostgreSQL on {host} needs a restart to apply {names}

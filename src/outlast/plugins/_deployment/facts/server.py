@@ -31,7 +31,7 @@ SELECT json_build_object(
   'named', (
     SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN (
       'config_file', 'hba_file', 'ident_file', 'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file',
-      'logging_collector', 'log_directory',
+      'logging_collector', 'log_directory', 'archive_mode',
       'archive_command', 'restore_command', 'archive_cleanup_command', 'recovery_end_command')),
   'role_settings', array(
     SELECT json_build_object('role', coalesce(rolname, ''), 'database', coalesce(datname, ''),
@@ -45,6 +45,16 @@ SELECT json_build_object(
       AND NOT pg_has_role(r.oid, 'pg_monitor', 'member')
     GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 20),
   'pending_restart', array(SELECT name FROM pg_settings WHERE pending_restart AND name NOT LIKE 'recovery_target%'),
+  'rejected_lines', array(
+    SELECT concat_ws(':', sourcefile, sourceline) FROM pg_file_settings f
+    WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS (
+      SELECT FROM pg_settings s WHERE s.name = lower(f.name) AND context = 'postmaster')
+    UNION ALL
+    SELECT concat_ws(':', coalesce(to_json(h) ->> 'file_name', current_setting('hba_file')), line_number)
+    FROM pg_hba_file_rules h WHERE error IS NOT NULL AND type IS NULL),
+  'altered_standby_names', (
+    SELECT setting FROM pg_file_settings
+    WHERE lower(name) = 'synchronous_standby_names' AND sourcefile LIKE '%.auto.conf' ORDER BY seqno DESC LIMIT 1),
   'archiver', (
     SELECT json_build_object('waiting_segments', waiting, 'is_failing',
       waiting > 0 AND coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false))

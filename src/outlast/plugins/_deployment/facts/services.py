@@ -215,6 +215,7 @@ def _service(host: LiveHost, records: Records, pid: str) -> LiveService | None:
     unit = re.search(r"/system\.slice/(?:.*/)?([\w@.-]+)\.service", part("cgroup"))
     fact = ProcessFact(program, printable(account[0]) or uid, unit[1] if unit else "")
     fact.listeners = _listeners(records["fact"].get("listeners", ""), pid, "".join(status["Name"]))
+    fact.is_suspended = status.get("State", [])[:1] == ["T"]
     variables = dict(line.partition("=")[::2] for line in part("environ").splitlines())
     return LiveService(
         access=host.access,

@@ -289,7 +289,13 @@ def _compare_nodes(review: FileReview, files: Sequence[FileSettings]) -> None:
         review.expect_same("patroni-login", names, sure=False)
         is_one_role = len({one.text for one in names}) == 1 and role.startswith("postgresql")
         review.expect_same("patroni-login", passwords, sure=is_one_role and needs_password and all(passwords))
-        for name, password in zip(names, passwords, strict=True) if is_one_role and needs_password else ():
+        # The superuser logs in to other nodes only for pg_rewind, and only if that has no role of its own.
+        is_local = role.endswith("superuser") and all(
+            file["postgresql.authentication.rewind.username"] for file in files
+        )
+        if not is_one_role or not needs_password or is_local:
+            continue
+        for name, password in zip(names, passwords, strict=True):
             if name and not password and password.is_certain:
                 review.add("patroni-no-password", password)
     for file in (one for one in files if not one["restapi.allowlist_include_members"].is_on):
