@@ -202,9 +202,9 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return the spec with a remedy applied, or None if ``--set`` can apply it. Raises UnavailableError."""
         return None
 
-    def _precautions(self, review: Sequence[ReviewItem]) -> Remedy:
-        """Return what every fix must include or mention, because drills show the need for it only by chance."""
-        return Remedy({}, "")
+    def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
+        """Return the changes that every fix includes, because drills show the need for them only by chance."""
+        return ()
 
     def _packed(self, spec: ClusterSpec) -> bytes:
         """Return what ``outlast drill --packed`` needs to run this cluster without the user's files, if anything."""

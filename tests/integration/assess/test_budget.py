@@ -50,7 +50,7 @@ async def test_without_a_stated_budget_only_the_list_and_its_fix_run_over(assess
 @pytest.mark.parametrize("loses_writes", [True, False])
 async def test_a_precaution_joins_a_fix_but_is_not_one_by_itself(assess, monkeypatch, loses_writes):
     precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.")
-    monkeypatch.setattr(type(system("patroni")), "_precautions", lambda _self, _review: precaution)
+    monkeypatch.setattr(type(system("patroni")), "_precautions", lambda *_: [precaution])
     fix = (await assess(ScriptedLabs(lossy if loses_writes else lambda *_: Happening()))).recommendation
     if loses_writes:
         assert fix.verified and fix.settings == {"sync": "on", "patroni.failsafe_mode": True}

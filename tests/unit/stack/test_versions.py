@@ -3,6 +3,7 @@
 import asyncio
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,7 +19,7 @@ from outlast.plugins._stack import programs
 from outlast.plugins._stack.reader import read_stack, stack_of
 from outlast.plugins._stack.review import corrected_files, review_files
 from outlast.plugins._stack.services import running
-from outlast.plugins._stack.translation import model_of, with_fix
+from outlast.plugins._stack.translation import changes_of, model_of, with_fix
 from outlast.plugins._stack.versions import patroni_fetch
 from outlast.plugins._stack.versions.newer_settings import leave_out_newer_settings
 from outlast.plugins._stack.versions.patroni_builds import bundled_patroni
@@ -31,7 +32,7 @@ from outlast.plugins._stack.versions.postgres_features import (
 )
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.report._lab_differences import lab_differences_in, run_entries
-from outlast.sdk import Remedy
+from outlast.sdk import FindingKind, ObservedSymptom, Remedy
 from outlast.systems.registry import system
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
@@ -180,6 +181,31 @@ def test_a_fix_keeps_the_versions_and_the_users_builds():
     fixed = with_fix(load_cluster("site", [f"bin.etcd={etcd}"]), {"sync": "on"})
     assert (fixed.sync, fixed.bin) == ("on", {"etcd": str(etcd)})
     assert stack_of(fixed).hosts[0].versions == {"patroni": "3.0.2"}
+
+
+def test_a_fix_upgrades_a_patroni_that_overwrites_the_leader_key():
+    state(patroni="3.0.2", etcd="3.4.23")
+    spec, as_written, new = load_cluster("site"), system("as-written"), bundled_patroni().version
+    settings = {"sync": "on"}
+    for precaution in as_written._precautions(spec, review_files(["site"])):
+        settings |= precaution.settings
+    fixed = with_fix(spec, settings)
+    assert (fixed.sync, stack_of(fixed).hosts[2].versions) == ("on", {"patroni": new, "etcd": "3.4.23"})
+    assert as_written._precautions(fixed, as_written._review(fixed)) == []
+    steps = [step for change in changes_of(spec, settings) for step in change.steps]
+    assert f"upgrade Patroni to {new} on db1, db2, db3" in steps[-1]
+
+
+@pytest.mark.parametrize("has_own_build", [False, True])
+def test_no_setting_is_offered_against_an_overwritten_leader_key(has_own_build):
+    state(patroni="3.0.2")
+    spec, as_written = load_cluster("site"), system("as-written")
+    drill = as_written.failures(spec)[0].drill
+    symptom = ObservedSymptom(kind=FindingKind.LOST_WRITES, drill=drill, causes=("leader-key-overwritten",))
+    remedies = as_written.remedies(
+        replace(spec, bin={"patroni": "/opt/own"}) if has_own_build else spec, symptom
+    )
+    assert [list(remedy.settings) for remedy in remedies] == ([] if has_own_build else [["upgrade.patroni"]])
 
 
 def test_the_users_etcd_is_preferred_and_bin_overrides_it():

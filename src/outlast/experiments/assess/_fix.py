@@ -152,9 +152,12 @@ def _proposals(
 
 
 def _with_precautions(change: Remedy, lead: FailureCase) -> Remedy:
-    """Add the system's precautions, unless the user's files cannot take them."""
-    extended = _extended(change, lead._precautions)
-    return extended if isinstance(lead.trial_with(extended.settings), Trial) else change
+    """Add the system's precautions that the user's files can take."""
+    for precaution in lead._precautions:
+        extended = _extended(change, precaution)
+        if isinstance(lead.trial_with(extended.settings), Trial):
+            change = extended
+    return change
 
 
 def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:

@@ -149,7 +149,7 @@ class Assessor:
         self._has_errors = any(one.severity == "error" for one in self._review)
         if self._has_errors and isinstance(self._cases[0].trial_with(_CORRECTIONS), Trial):
             self._cases[0]._corrections = _CORRECTIONS
-        self._cases[0]._precautions = system(spec.system)._precautions(self._review)
+        self._cases[0]._precautions = system(spec.system)._precautions(spec, self._review)
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(

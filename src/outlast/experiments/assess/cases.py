@@ -130,7 +130,7 @@ class FailureCase:
         self._fix: _WholeFix | None = None
         # The first case of a list keeps these three for all of them.
         self._corrections: Settings = {}
-        self._precautions = Remedy({}, "")
+        self._precautions: Sequence[Remedy] = ()
         self._rounds: dict[tuple[str, ...], Any] = {}  # of _fix.FixRound
 
     @property

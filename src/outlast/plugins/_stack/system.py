@@ -33,6 +33,7 @@ from outlast.plugins._stack.translation import model_of, with_fix
 from outlast.plugins._stack.versions.choice import LabPrograms, provide_patroni
 from outlast.plugins._stack.versions.patroni_changes import is_usable
 from outlast.plugins._stack.versions.postgres_features import provide_features, require_features
+from outlast.plugins._stack.versions.upgrade import patroni_upgrade
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres._own_data.load import load_data
 from outlast.plugins.postgres.builds._clients import lab_build
@@ -64,10 +65,6 @@ from outlast.systems.registry import system
 from outlast.workloads.config import CLIENT_HOST
 
 _UNANNOUNCED = "virtual-ip-not-announced"
-_LEADER_KEY_RISK = (
-    "Also upgrade Patroni to 3.0.3 or later: with your version, no setting rules out that a former primary takes the "
-    "leader key back, which loses commits."
-)
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
     "PostgreSQL's restart.",
@@ -204,13 +201,12 @@ class AsWrittenSystem(System[StackCluster]):
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
-        proved = [
-            Remedy({f"{_REVIEW_KEY}.{rule}": "corrected"}, cost)
-            for rule, cost in _CORRECTION_COSTS.items()
-            if rule in symptom.causes
-        ]
-        remedies = system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
         stack = stack_of(spec)
+        if "leader-key-overwritten" in symptom.causes:
+            upgrade = patroni_upgrade(spec, stack)
+            return [upgrade] if upgrade else []  # a setting would only seem to help
+        proved = [_correction(rule) for rule in _CORRECTION_COSTS if rule in symptom.causes]
+        remedies = system(model.system).remedies(model, symptom) if (model := model_of(spec)) else ()
         return (*proved, *(remedy for remedy in remedies if is_usable(remedy, stack)))
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
@@ -227,15 +223,12 @@ class AsWrittenSystem(System[StackCluster]):
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)
 
-    def _precautions(self, review: Sequence[ReviewItem]) -> Remedy:
+    def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
         rules = {item.rule for item in review}
-        settings, costs = {}, []
-        if _UNANNOUNCED in rules:
-            settings[f"{_REVIEW_KEY}.{_UNANNOUNCED}"] = "corrected"
-            costs.append(_CORRECTION_COSTS[_UNANNOUNCED])
-        if "patroni-overwrites-leader-key" in rules:
-            costs.append(_LEADER_KEY_RISK)
-        return Remedy(settings, " ".join(costs))
+        precautions = [_correction(_UNANNOUNCED)] if _UNANNOUNCED in rules else []
+        if "patroni-overwrites-leader-key" in rules and (upgrade := patroni_upgrade(spec, stack_of(spec))):
+            precautions.append(upgrade)
+        return precautions
 
     def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         from outlast.plugins._stack.review import review_files  # here: a drill does without it
@@ -299,6 +292,10 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def _load_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
+
+
+def _correction(rule: str) -> Remedy:
+    return Remedy({f"{_REVIEW_KEY}.{rule}": "corrected"}, _CORRECTION_COSTS[rule])
 
 
 async def _publish_entry(cluster: StackCluster) -> None:

@@ -20,6 +20,7 @@ from outlast.plugins._stack.services import running
 from outlast.plugins._stack.steps import steps_on_hosts
 from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
 from outlast.plugins._stack.subject import AssessedCluster, _imported
+from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY, upgraded_listing
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.plugins.postgres.importers.evidence import ImportOptions
@@ -86,6 +87,8 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
 
 def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
     """Return a fix with general steps. Its settings are applied on top of the review's corrections."""
+    if UPGRADE_KEY in settings:
+        return _with_upgrade(spec, settings)
     others = {key: value for key, value in settings.items() if key.partition(".")[0] != _REVIEW_KEY}
     if others == settings:
         translation = translation_of(spec)
@@ -104,6 +107,17 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
         unique[0] = replace(unique[0], steps=(*_dynamic_steps(spec, corrected), *unique[0].steps))
         unique[-1] = replace(unique[-1], steps=(*unique[-1].steps, *steps))
     return tuple(unique)
+
+
+def _with_upgrade(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+    """Return the other changes and then the upgrade, or nothing if those cannot be made."""
+    others = {key: value for key, value in settings.items() if key != UPGRADE_KEY}
+    changes = _file_changes(spec, others) if others else ()
+    listing = stack_of(spec).versions_file
+    if listing is None or (others and not changes):
+        return ()
+    content = upgraded_listing(listing.content, str(settings[UPGRADE_KEY]))
+    return (*changes, _change(listing.origin, content, ()))
 
 
 def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:

@@ -11,6 +11,7 @@ from outlast.plugins._stack.steps import programs, servers
 from outlast.plugins._stack.steps.file_edits import FileEdit, edits_of, script_steps
 from outlast.plugins._stack.steps.owners import is_server_file, owner_of
 from outlast.plugins._stack.steps.patroni import PatroniRollout, changed_keys
+from outlast.plugins._stack.versions.upgrade import upgrade_steps
 
 _INTRODUCTION: Final = (
     "The diff is for your copy of the files. The next steps make the same change on your hosts. Run them in order, "
@@ -36,6 +37,7 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
         *programs.edit_steps(before, others),
         *patroni.changes(),
         *servers.parameter_steps(parameters),
+        *upgrade_steps(before, after),
     ]
 
 

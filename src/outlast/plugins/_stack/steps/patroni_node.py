@@ -6,9 +6,10 @@ import re
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 from typing import Any, Final
 
+from outlast.plugins._deployment.releases import version_key
 from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.facts import host_facts, patroni_settings
 from outlast.plugins._stack.model import Stack
@@ -75,19 +76,7 @@ class PatroniHost:
 
 def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
     """Return the version of a host's Patroni, or () if it is not known."""
-    observed, listing = (
-        stack.observed.host(host) if stack.observed else None,
-        Path(stack.origin, "versions.txt"),
-    )
-    texts = [
-        process.version
-        for process in (observed.processes if observed else ())
-        if process.program == "patroni"
-    ]
-    if listing.is_file():
-        texts += re.findall(rf"(?m)^{re.escape(host)} patroni:(.*)", listing.read_text(errors="replace"))
-    found = re.search(r"\d+(\.\d+)+", " ".join(texts))
-    return tuple(map(int, found[0].split("."))) if found else ()
+    return next(version_key(own.versions.get("patroni", "")) for own in stack.hosts if own.name == host)
 
 
 def functions(node: PatroniHost, nodes: Sequence[PatroniHost]) -> str:

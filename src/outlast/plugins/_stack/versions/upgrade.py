@@ -1,0 +1,54 @@
+"""The upgrade of Patroni as part of a fix. It edits ``versions.txt``, so the fix's labs run the new version."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.plugins._deployment.releases import is_older
+from outlast.plugins._stack.model import Stack
+from outlast.plugins._stack.versions.patroni_builds import bundled_patroni
+from outlast.sdk import ClusterSpec, Remedy
+
+UPGRADE_KEY: Final = "upgrade.patroni"
+_LISTED: Final = re.compile(rb"(?im)^([ \t]*[^#\s]\S*[ \t]+patroni:)[^\r\n]*")
+
+
+def patroni_upgrade(spec: ClusterSpec, stack: Stack) -> Remedy | None:
+    """Return the upgrade to the Patroni that comes with Outlast, which needs no download.
+
+    Return None if ``--bin`` has chosen the build, or if a host already runs that version or a newer one.
+    """
+    stated = [host.versions["patroni"] for host in stack.hosts if "patroni" in host.versions]
+    if "patroni" in spec.bin or not stated:
+        return None
+    version = bundled_patroni().version
+    if not all(is_older(own, version) for own in stated):
+        return None
+    return Remedy(
+        {UPGRADE_KEY: version},
+        "Upgrading Patroni takes a switchover. Without that upgrade, a former primary can take the leader key back, "
+        "which loses commits whatever the settings.",
+    )
+
+
+def upgraded_listing(listing: bytes, version: str) -> bytes:
+    """Return the content of ``versions.txt`` with another Patroni on every host."""
+    return _LISTED.sub(lambda match: match[1] + f" patroni {version}".encode(), listing)
+
+
+def upgrade_steps(before: Stack, after: Stack) -> list[str]:
+    """Return the step for the hosts whose Patroni changes. It has no command, because packaging differs."""
+    old = {host.name: host.versions.get("patroni") for host in before.hosts}
+    new = {
+        host.name: version
+        for host in after.hosts
+        if (version := host.versions.get("patroni")) != old[host.name]
+    }
+    if not new:
+        return []
+    return [
+        f"(untested) Last, upgrade Patroni to {next(iter(new.values()))} on {', '.join(new)}. If your distribution "
+        "has no such package, take it from the PostgreSQL project's repository or from PyPI. Restart Patroni on each "
+        "standby in turn, and wait until it streams again. Then switch over, and restart it on the former primary."
+    ]
