@@ -972,6 +972,23 @@ former-primary-takes-the-key-back:
     - [35.9, 35.9, "db2", "patroni", "INFO: demoting self because I do not have the lock and I was a leader"]
     - [39.1, 39.1, "db1", "patroni", "INFO: promoted self to leader because I had the session lock"]
 
+former-primary-takes-the-key-back-and-cannot-start:
+  system: patroni
+  settings: {"sync": "off", "version.Patroni": "3.0.2"}
+  kinds: {}
+  end_s: 83.0
+  finding: ["outage", "at least 68.0 s of downtime after net_partition on db1", {"from_s": 15.0, "until_s": 83.0}]
+  cause: leader-key-taken-back
+  faults:
+    - [3.9, 42.0, "net_partition", "db1", {}]
+  probes:
+    db1: [[-0.5, "primary", 2], [15.5, "", 0]]
+    db2: [[-0.5, "standby", 2], [39.9, "primary", 3], [46.0, "", 0], [51.0, "standby", 3]]
+  lines:
+    - [39.2, 39.2, "db2", "patroni", "INFO: promoted self to leader by acquiring session lock"]
+    - [45.7, 45.7, "db2", "patroni", "INFO: demoting self because I do not have the lock and I was a leader"]
+    - [45.9, 82.0, "db1", "patroni", "INFO: starting as readonly because i had the session lock"]
+
 standbys-without-their-watchdog:
   system: patroni
   settings: {"sync": "off", "watchdog": "on"}

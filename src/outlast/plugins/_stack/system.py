@@ -202,7 +202,7 @@ class AsWrittenSystem(System[StackCluster]):
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
         stack = stack_of(spec)
-        if "leader-key-overwritten" in symptom.causes:
+        if {"leader-key-overwritten", "leader-key-taken-back"}.intersection(symptom.causes):
             upgrade = patroni_upgrade(spec, stack)
             return [upgrade] if upgrade else []  # a setting would only seem to help
         proved = [_correction(rule) for rule in _CORRECTION_COSTS if rule in symptom.causes]

@@ -23,8 +23,9 @@ steps:
   election: {log: patroni, node: other, match: 'promoted self to leader'}
 
 rules:
-  - id: leader-key-overwritten
-    explains: [lost-writes, two-writers]
+  - &leader-key-overwritten
+    id: leader-key-overwritten
+    explains: [lost-writes, two-writers, node-behind]
     settings: {version.Patroni: '2\..*|3\.0\.[012]'}
     cause: >-
       The former primary took the leader key back from its successor, which then demoted itself. Before 3.0.3, Patroni
@@ -32,11 +33,24 @@ rules:
     when:
       - {log: patroni, node: subject, at: until-end, match: 'promoted self to leader by acquiring session lock'}
       - {log: patroni, node: subject, at: until-end, match: 'demoting self because I do not have the lock and I was a leader'}
-      - {log: patroni, node: other, at: until-end, match: 'promoted self to leader because I had the session lock'}
+      - {log: fault, node: other, at: until-end, match: '^(net_partition|host_frozen|process_pause)'}
+    unless:
+      - {log: fault, node: subject, at: until-end, match: '.'}
     remedy:
       - text: Upgrade to Patroni 3.0.3 or later.
         risk: Restarting Patroni on the primary takes a switchover.
     permanent: true
+
+  # The same, for a finding about the former primary.
+  - <<: *leader-key-overwritten
+    id: leader-key-taken-back
+    explains: [lost-writes, two-writers, outage, no-failover]
+    when:
+      - {log: patroni, node: other, at: until-end, match: 'promoted self to leader by acquiring session lock'}
+      - {log: patroni, node: other, at: until-end, match: 'demoting self because I do not have the lock and I was a leader'}
+      - {log: fault, node: subject, at: until-end, match: '^(net_partition|host_frozen|process_pause)'}
+    unless:
+      - {log: fault, node: other, at: until-end, match: '.'}
 
   - id: disk-full-restarted-in-place
     explains: [outage, no-failover]

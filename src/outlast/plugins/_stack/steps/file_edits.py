@@ -48,8 +48,10 @@ awk 'function find(c, skip,  start, at, i, found, count) {{
   }}' - "$file" > $work/new || {{ echo "$file differs from the tested copy. Assess it again." >&2; exit 1; }}
 if cmp -s "$file" $work/new; then echo "$file already has the change."; exit 0; fi
 mkdir -p "$work$(dirname "$file")"; cp -p --backup=numbered "$file" "$work$file"
+# keepalived's check also fails for a warning, so the warnings that it had before the edit do not count.
+known=; case $1 in *keepalived) known=$("$@" 2>&1 | tr -d 0-9);; esac
 cat $work/new > "$file"
-"$@" > $work/check.log 2>&1 || {{
+"$@" > $work/check.log 2>&1 || [ "${{known:-none}}" = "$(tr -d 0-9 < $work/check.log)" ] || {{
   cat "$work$file" > "$file"; echo "The check failed, so $file was restored. See $work/check.log." >&2; exit 1
 }}"""
 
