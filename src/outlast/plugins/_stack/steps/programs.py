@@ -49,7 +49,8 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
             for service in own
         ):
             text += " An upgrade of its package can undo the edit of its unit."
-        steps += host_steps(text, {host: _command(own) for host, own in by_host.items()})
+        commands = {host: _command(own) for host, own in by_host.items()}
+        steps += host_steps(text, commands, is_tested=subject == "keepalived" and verbs == {"reload"})
     return steps
 
 
