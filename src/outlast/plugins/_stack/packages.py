@@ -10,9 +10,9 @@ from typing import Final
 
 from outlast import extras
 from outlast.errors import UnavailableError
-from outlast.files import exclusive_lock
 from outlast.hosts.state import cache_folder
 from outlast.plugins._deployment.local import output_of
+from outlast.plugins._stack.cache import fetch_once
 from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S, _download
 
 PACKAGES: Final = {
@@ -44,24 +44,14 @@ def program_folder(name: str) -> Path:
 
 async def install_program(name: str, progress: Callable[[str], None]) -> bool:
     """Fetch a program unless it is in the cache, and return whether it was fetched. Raises UnavailableError."""
-    folder = program_folder(name)
-    folder.parent.mkdir(exist_ok=True)
-    busy = f"another process is still fetching {name}"
-    async with exclusive_lock(folder.with_name(f".{name}.lock"), FETCH_TIMEOUT_S, busy):
-        if folder.exists():
-            return False
+
+    async def fetch(staging: Path) -> Path:
         progress(f"fetching {name}")
-        staging = folder.with_name(f".partial-{name}")
-        shutil.rmtree(staging, ignore_errors=True)
-        try:
-            (staging / "root/usr/bin").mkdir(parents=True)
-            await (_from_debian if PACKAGES[name] else _from_conda)(name, staging)
-            (staging / "root").rename(folder)
-        except OSError as error:
-            raise UnavailableError(f"cannot unpack {name} into {folder}: {error}") from None
-        finally:
-            shutil.rmtree(staging, ignore_errors=True)
-    return True
+        (staging / "root/usr/bin").mkdir(parents=True)
+        await (_from_debian if PACKAGES[name] else _from_conda)(name, staging)
+        return staging / "root"
+
+    return await fetch_once(program_folder(name), name, fetch)
 
 
 async def _from_conda(name: str, staging: Path) -> None:

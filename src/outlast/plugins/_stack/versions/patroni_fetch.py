@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ConfigError, UnavailableError
-from outlast.files import exclusive_lock
 from outlast.hosts.state import cache_folder
 from outlast.plugins._deployment.local import output_of
 from outlast.plugins._deployment.releases import is_older
+from outlast.plugins._stack.cache import fetch_once
 from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
 
 OLDEST_PATRONI: Final = "2.1"
@@ -48,23 +48,13 @@ async def fetch_patroni(version: str, progress: Callable[[str], None]) -> bool:
             f"Outlast cannot fetch Patroni {version!r}",
             hint=f"specify a full version such as 3.0.2; the oldest is {OLDEST_PATRONI}.0",
         )
-    folder = patroni_folder(version)
-    folder.parent.mkdir(exist_ok=True)
-    busy = f"another process is still fetching Patroni {version}"
-    async with exclusive_lock(folder.with_name(f".{folder.name}.lock"), FETCH_TIMEOUT_S, busy):
-        if folder.exists():
-            return False
+
+    async def fetch(staging: Path) -> Path:
         progress(f"fetching Patroni {version} from PyPI")
-        staging = folder.with_name(f".partial-{folder.name}")
-        shutil.rmtree(staging, ignore_errors=True)
-        try:
-            await _install(version, staging)
-            staging.rename(folder)
-        except OSError as error:
-            raise UnavailableError(f"cannot install Patroni into {folder}: {error.strerror}") from None
-        finally:
-            shutil.rmtree(staging, ignore_errors=True)
-    return True
+        await _install(version, staging)
+        return staging
+
+    return await fetch_once(patroni_folder(version), f"Patroni {version}", fetch)
 
 
 async def _install(version: str, target: Path) -> None:
