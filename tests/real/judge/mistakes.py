@@ -62,14 +62,21 @@ def _until(condition: str) -> str:
     return f"for _ in $(seq 60); do {condition} && break; sleep 1; done; {condition}\n"
 
 
-def _haproxy(state: str) -> str:
-    commands = ";".join(f"set server primary/{host} state {state}" for host in STANDBYS)
+def _server_states(state: str) -> str:
+    return _haproxy(";".join(f"set server primary/{host} state {state}" for host in STANDBYS))
+
+
+def _pgbouncer(command: str) -> str:
+    return f"runuser -u postgres -- psql -p 6432 -U pgbouncer pgbouncer -c '{command}'\n"
+
+
+def _haproxy(commands: str) -> str:
     return f"""python3 - <<'END'
 import socket
 with socket.socket(socket.AF_UNIX) as admin:
     admin.connect("/run/haproxy/admin.sock")
     admin.sendall(b"{commands}\\n")
-    assert not admin.makefile().read().strip()
+    assert admin.makefile().read().strip()[:10] in ("", "IP changed")
 END
 """
 
@@ -91,6 +98,15 @@ _DROP_IN = "/etc/systemd/system/patroni.service.d/harden.conf"
 _KEEPALIVED = "/etc/keepalived/keepalived.conf"
 _WAL = "/var/lib/postgresql/15/main/pg_wal"
 _AUTO_CONF = "/var/lib/postgresql/15/main/postgresql.auto.conf"
+_HBA = "/var/lib/postgresql/15/main/pg_hba.conf"
+_LIBRARY = "/usr/lib/postgresql/15/lib/plpgsql.so"
+_SYNC_NAME = "name=$(patronictl list | awk '/Sync Standby/ { print $2 }')\n"
+_BORROW_NAME = (
+    _SYNC_NAME
+    + """install -d -o postgres /var/tmp/wal
+systemd-run --unit borrowed --uid postgres pg_receivewal -D /var/tmp/wal -d "application_name=$name"
+"""
+)
 _USERS = "/etc/pgbouncer/userlist.txt"
 _REPMGR_LOG = "/var/log/postgresql/repmgr.log"
 _HAS_SYNC_STANDBY = "curl -s http://localhost:8008/cluster | grep -q sync_standby"
@@ -163,7 +179,14 @@ PATRONI_MISTAKES = (
         is_shared=True,
     ),
     # The standbys were taken out of each HAProxy for maintenance, and never put back.
-    Mistake("servers-in-maintenance", HOSTS, _haproxy("maint"), _haproxy("ready"), "maint", is_shared=True),
+    Mistake(
+        "servers-in-maintenance",
+        HOSTS,
+        _server_states("maint"),
+        _server_states("ready"),
+        "maint",
+        is_shared=True,
+    ),
     # The standbys' poolers never got the application's user.
     Mistake(
         "stale-userlist",
@@ -216,6 +239,72 @@ PATRONI_MISTAKES = (
         f"echo 'work_mem == 8 MB' >> {_AUTO_CONF}",
         f"sed -i /work_mem/d {_AUTO_CONF}",
         r"auto\.conf",
+    ),
+    # Patroni 3.0.2 then leaves synchronous_standby_names at *, so the other standby can confirm a commit.
+    Mistake(
+        "restart-in-pause",
+        (FIRST,),
+        "patronictl pause --wait; systemctl restart patroni\n"
+        + _until("curl -sf http://localhost:8008/primary")
+        + "patronictl resume --wait; sleep 12",
+        "patronictl switchover --force",
+        "synchronous_standby_names",
+    ),
+    # A WAL archiver confirms commits in the synchronous standby's name.
+    Mistake(
+        "borrowed-name",
+        (FIRST,),
+        _BORROW_NAME + _until(f"{PSQL} -c 'select count(*) from pg_stat_replication' | grep -x 3"),
+        "systemctl stop borrowed; rm -r /var/tmp/wal",
+        "synchronous name",
+    ),
+    # The standbys' poolers hold every client.
+    Mistake("paused-pooler", STANDBYS, _pgbouncer("PAUSE"), _pgbouncer("RESUME"), "PgBouncer.*paused"),
+    Mistake(
+        "pooler-limit",
+        STANDBYS,
+        _pgbouncer("SET max_client_conn=2"),
+        "systemctl restart pgbouncer",
+        "max_client_conn",
+    ),
+    # The host that takes the virtual address refuses the clients.
+    Mistake(
+        "disabled-frontend",
+        STANDBYS,
+        _haproxy("disable frontend primary"),
+        _haproxy("enable frontend primary"),
+        "frontend primary",
+    ),
+    # These proxies cannot reach a promoted db3.
+    Mistake(
+        "moved-server",
+        HOSTS,
+        _haproxy("set server primary/db3 addr 192.0.2.99"),
+        "systemctl restart haproxy",
+        "HAProxy.*to db3",
+    ),
+    Mistake(
+        "stale-hosts-file",
+        ("db3",),
+        "sed -i 's/^192.0.2.12 /192.0.2.22 /' /etc/hosts",
+        "sed -i 's/^192.0.2.22 /192.0.2.12 /' /etc/hosts",
+        "resolves to 192.0.2.22",
+    ),
+    # PL/pgSQL stands for an extension whose package only the primary has.
+    Mistake(
+        "missing-library",
+        STANDBYS,
+        f"mv {_LIBRARY} /var/tmp",
+        f"mv /var/tmp/plpgsql.so {_LIBRARY}",
+        "plpgsql",
+    ),
+    # A promoted standby refuses its own pooler.
+    Mistake(
+        "hba-drift",
+        STANDBYS,
+        f"sed -i '1i host all all 127.0.0.1/32 reject' {_HBA}",
+        f"sed -i 1d {_HBA}",
+        r"pg_hba.*127\.0\.0\.1",
     ),
 )
 

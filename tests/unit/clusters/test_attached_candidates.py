@@ -8,8 +8,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.plugins._deployment.facts.checks import FactProblem
 from outlast.plugins._deployment.facts.model import ObservedHost
+from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached import _candidates
 from outlast.plugins.attached._candidates import FailoverCandidates, NoCandidateError, find_candidates
 from outlast.plugins.attached._failover_checks import examine_failover

@@ -57,6 +57,26 @@ def altered_names(value):
     return ("db2", "server", "altered_standby_names", value)
 
 
+def standby_names(value):
+    return ("db1", "server", "settings", "synchronous_standby_names", value)
+
+
+def hba(host, source):
+    return (
+        host,
+        "server",
+        "hba",
+        [{"databases": ["all"], "users": ["all"], "source": source, "rejects": False}],
+    )
+
+
+def third_target(*last):
+    rows = [("192.0.2.11", 6432, "L7OK"), ("192.0.2.12", 6432, "L7STS"), last]
+    keys = ("backend", "address", "port", "check_status")
+    return ("db2", "proxy_targets", [dict(zip(keys, ("primary", *row), strict=True)) for row in rows])
+
+
+PROMOTES_DB2 = ("db1", "manager", "sync_members", ["db2"])
 MEMBERS = ("db1", "manager", "members", ["db1", "db2", "db3"])
 SYNCHRONOUS = ("db1", "manager", "is_synchronous", True)
 ASYNCHRONOUS = ("db1", "server", "settings", "synchronous_standby_names", "")
@@ -93,6 +113,22 @@ FENCE = "/usr/local/bin/fence.sh"
         ([MEMBERS, altered_names("ANY 1 (db1, db3)")], []),
         ([("db2", "server", "rejected_lines", ["/etc/pg_hba.conf:4"])], ["error line-rejected db2"]),
         ([("db1", "quorum", "alarms", ["NOSPACE"])], ["error dcs-alarm db1"]),
+        ([PROMOTES_DB2, standby_names('"db2"')], []),
+        ([PROMOTES_DB2, standby_names("*")], ["error sync-names-differ db1"]),
+        ([PROMOTES_DB2, standby_names("ANY 1 (db2, db3)")], ["error sync-names-differ db1"]),
+        ([("db3", "missing_libraries", ["$libdir/postgis-3"])], ["error library-missing db3"]),
+        ([(host, "missing_libraries", ["$libdir/dropped"]) for host in ("db1", "db2", "db3")], []),
+        ([hba("db1", "127.0.0.1/32"), hba("db2", "10.0.0.0/8")], ["error clients-refused db2"]),
+        ([hba("db1", "10.1.0.0/16"), hba("db2", "10.2.0.0/16")], ["warning hba-rule-missing db2"]),
+        ([hba("db1", "10.1.0.0/16"), hba("db2", "::/0")], ["warning hba-rule-missing db2"]),
+        ([hba("db1", "10.1.0.0/16"), hba("db2", "10.0.0.0/8")], []),
+        ([hba("db1", "10.1.0.0/16"), hba("db2", "samenet")], []),
+        ([hba("db1", "192.0.2.12/32"), hba("db2", "192.0.2.11/32")], []),
+        ([third_target("192.0.2.13", 6432, "L7STS")], []),
+        ([third_target("192.0.2.99", 6432, "L4TOUT")], ["error haproxy-misses-node db2"]),
+        ([third_target("192.0.2.13", 6433, "L7STS")], ["error haproxy-misses-node db2"]),
+        ([third_target("192.0.2.13", 6432, "L4CON")], ["error haproxy-misses-node db2"]),
+        ([third_target("192.0.2.99", 6432, "L4TOUT"), ("db3", "manager", "barred_by", "its tag")], []),
         ([("db1", "quorum", "members", 4)], ["error dcs-members-down db1"]),
         ([("db1", "quorum", {"members": 5, "reachable": 4})], []),
         ([("db1", "manager", "is_paused", True)], ["error manager-paused db1"]),
@@ -260,3 +296,20 @@ def test_a_version_of_patroni_that_the_lab_cannot_use_prevents_a_pass(collected,
     (prod / "versions.txt").write_text(f"{line}\n")
     (difference,) = described(load_cluster(prod).differences)
     assert "versions.txt:1" in difference and "correct or delete" in difference
+
+
+def test_a_collected_host_whose_directory_is_gone_is_refused(tmp_path):
+    prod = shutil.copytree(EXAMPLE, tmp_path / "prod")
+    shutil.copy(SOUND, prod / "facts.json")
+    shutil.rmtree(prod / "db3")
+    done = outlast_in_process("assess", str(prod), "--review-only")
+    assert done.code == 64 and "db3 was collected, but its directory is missing" in done.err
+
+
+def test_an_etcd_member_that_joined_later_starts_with_the_others(tmp_path):
+    prod = shutil.copytree(EXAMPLE, tmp_path / "prod")
+    (file,) = (path for path in prod.glob("db3/etc/**/*etcd*") if path.is_file())
+    file.write_text(file.read_text() + "ETCD_INITIAL_CLUSTER_STATE=existing\n")
+    stack = read_stack([str(prod)])
+    assert "existing" not in stack.hosts[2].text(f"/{file.relative_to(prod / 'db3')}")
+    assert [entry.decisive for entry in stack.differences if "existing" in entry.yours] == [False]

@@ -131,6 +131,7 @@ etcdctl --user root --password «zebra» get /
 redis-cli --pass «zebra» ping
 redis-cli -u redis://:«zebra»@cache:6379 ping
 wget --password=«zebra» --user=a http://x/
+curl -b "session=«zebra»" http://x/
 curl -sSu admin:«zebra» http://x/
 curl --user "admin:«ze bra»" http://x/
 curl -d "user=a&password=«zebra»&x=1" http://x/

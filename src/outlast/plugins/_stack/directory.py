@@ -55,6 +55,12 @@ def read_directory(path: str) -> Stack:
         stack.observed = load_facts(facts.text, facts.origin)
         names = {host.name for host in stack.hosts}
         for name in sorted({host.name for host in stack.observed.hosts} - names):
+            if name in stack.names:
+                raise ConfigError(
+                    f"the host {name} was collected, but its directory is missing",
+                    file=facts.origin,
+                    hint=f"collect again, or delete the line of {name} in hosts to test without it",
+                )
             lab = "neither the lab nor the review uses its facts"
             stack.differ(facts.origin, f"{name} is not one of the hosts", lab, decisive=False)
         stack.observed.hosts = [host for host in stack.observed.hosts if host.name in names]

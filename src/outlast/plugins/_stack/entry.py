@@ -165,6 +165,9 @@ def application(stack: Stack) -> tuple[str, str, str]:
     """Return a role and a database that the poolers and pg_hba admit, and the pooler's name for that database."""
     reserved = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
     reserved |= {one.settings().get("pgbouncer.auth_user", "") for one in running(stack, "pgbouncer")}
+    for pooler in running(stack, "pgbouncer"):
+        consoles = (pooler.settings().get(f"pgbouncer.{kind}_users", "") for kind in ("admin", "stats"))
+        reserved |= set(re.split(r"[\s,]+", ",".join(consoles))) - set(application_roles(stack))
     rules = [
         rule
         for host in stack.hosts

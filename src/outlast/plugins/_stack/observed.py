@@ -12,7 +12,7 @@ from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, Ser
 from outlast.plugins._stack.model import HostFile, Stack
 
 if TYPE_CHECKING:
-    from outlast.plugins._deployment.facts.checks import FactProblem
+    from outlast.plugins._deployment.facts.problem import FactProblem
 
 
 def _problems(stack: Stack) -> list[FactProblem]:

@@ -20,6 +20,7 @@ from outlast.plugins._stack.archive import note_shared_directories
 from outlast.plugins._stack.auth_query import require_auth_function
 from outlast.plugins._stack.directory import has_hosts, read_directory
 from outlast.plugins._stack.entry import application, entry_of, virtual_addresses
+from outlast.plugins._stack.etcd_members import start_as_new
 from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.gaps import note_gaps
 from outlast.plugins._stack.known_stacks import KnownStack, recall, remember
@@ -83,6 +84,7 @@ def read_stack(paths: Sequence[str], patch: Mapping[str, str] | None = None) -> 
     _refuse_tags(stack)
     require_auth_function(stack)
     note_units(stack)
+    start_as_new(stack)
     note_shared_directories(stack)
     hold_back(stack)
     _supply_watchdogs(stack, patch or {})

@@ -16,7 +16,7 @@ import psycopg
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import UnavailableError
-from outlast.plugins._deployment.facts.checks import FactProblem
+from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
 from outlast.plugins.attached._failover_obstacles import obstacles
 from outlast.plugins.attached._host_facts import NodeHosts

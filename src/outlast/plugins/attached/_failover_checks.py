@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import psycopg
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.plugins._deployment.facts.checks import FactProblem
 from outlast.plugins._deployment.facts.model import unobserved_line
+from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached._candidates import eligibility_reporter
 from outlast.plugins.attached._eligibility import Eligibility
 from outlast.plugins.attached._host_facts import NodeHosts

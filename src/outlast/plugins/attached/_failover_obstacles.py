@@ -6,8 +6,8 @@ import logging
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins._deployment.facts.checks import FactProblem
 from outlast.plugins._deployment.facts.model import ObservedHost, unobserved_line
+from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines

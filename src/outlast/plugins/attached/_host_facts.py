@@ -14,9 +14,10 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.checks import FactProblem, problems_of
+from outlast.plugins._deployment.facts.checks import problems_of
 from outlast.plugins._deployment.facts.model import ObservedHost
 from outlast.plugins._deployment.facts.observe import observe
+from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
 from outlast.plugins._deployment.remote import shared_connections
 from outlast.plugins.attached.machines import Machines

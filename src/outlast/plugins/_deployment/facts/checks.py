@@ -1,53 +1,19 @@
-"""Finds the facts that would prevent a failover or lose commits. The texts are in rules.yaml."""
+"""Finds the facts that would prevent a failover or lose commits."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from pathlib import Path
-from typing import Any, Final, Literal
+from collections.abc import Iterator, Sequence
+from typing import Final
 
+from outlast.plugins._deployment.facts import drift
 from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
-from outlast.plugins.postgres._review.model import shipped
+from outlast.plugins._deployment.facts.problem import FactProblem
 
 MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
 FREE_BYTES_MIN: Final = 64 << 20
 """A promotion needs room for new WAL segments and a checkpoint."""
 RETAINED_BYTES_MAX: Final = 1 << 30
 REPLAY_LAG_MAX_S: Final = 30
-
-
-@dataclass(frozen=True, slots=True)
-class FactProblem:
-    """A rule that a host's facts break. words: fill the rule's texts."""
-
-    rule: str
-    host: str
-    words: Mapping[str, object] = field(default_factory=dict)
-
-    def _entry(self, key: str) -> Any:
-        return shipped(Path(__file__).with_name("rules.yaml"))[self.rule].get(key)
-
-    def text(self, key: str) -> str:
-        """Return its ``summary``, ``consequence`` or ``correction``."""
-        text = str(self._entry(key)).format(host=self.host, **self.words)
-        return "".join(filter(str.isprintable, text))
-
-    @property
-    def severity(self) -> Literal["error", "warning"]:
-        """As in a review."""
-        return "error" if self.is_error else "warning"
-
-    @property
-    def is_error(self) -> bool:
-        """Whether it prevents a failover or loses commits. Any other problem is a warning."""
-        return bool(self._entry("severity") == "error")
-
-    @property
-    def bars_promotion(self) -> bool:
-        """Whether it keeps its host from taking over."""
-        return bool(self._entry("bars_promotion"))
 
 
 def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
@@ -58,7 +24,7 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
         _watchdog,
         _connections,
         _manager,
-        _membership,
+        drift.problems_of,
         _server,
         _durability,
         _routes,
@@ -66,15 +32,6 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
     found = [problem for check in checks for host in hosts for problem in check(host, hosts)]
     found += [*_candidates(hosts), *_virtual_addresses(hosts)]
     return sorted(found, key=lambda problem: not problem.is_error)
-
-
-def _is_standby(host: ObservedHost) -> bool:
-    return host.server is not None and host.server.is_standby
-
-
-def _is_primary(host: ObservedHost) -> bool:
-    is_witness = host.manager is not None and host.manager.is_witness
-    return host.server is not None and not host.server.is_standby and not is_witness
 
 
 def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
@@ -139,7 +96,7 @@ def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fa
                 "watchdog-unusable", host.name, {"device": watchdog.device, "problem": watchdog.problem}
             )
             return
-        if _is_primary(host) and host.manager and not host.manager.is_paused and not watchdog.is_armed:
+        if host.is_primary and host.manager and not host.manager.is_paused and not watchdog.is_armed:
             yield FactProblem("watchdog-not-armed", host.name)
         for unit in (unit for unit in hiding if unit.hides_watchdog):
             yield FactProblem(
@@ -165,6 +122,8 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
             }
             words["result"] = "was refused" if connection.result == "refused" else connection.result
             yield FactProblem("port-blocked", host.name, words)
+    for name, address in host.misresolved_names.items():
+        yield FactProblem("name-misresolved", host.name, {"name": name, "address": address})
     for login in host.logins:
         if login.error:
             words = {"other": login.host, "role": login.role, "purpose": login.purpose, "error": login.error}
@@ -182,46 +141,19 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
 def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     if (manager := host.manager) is None:
         return
-    if manager.is_paused and (manager.name == "repmgr" or _is_primary(host)):
+    if manager.is_paused and (manager.name == "repmgr" or host.is_primary):
         command = "patronictl resume" if manager.name == "patroni" else "repmgr service unpause"
         yield FactProblem("manager-paused", host.name, {"manager": manager.name, "command": command})
     if manager.dcs_silent_s is not None:
         yield FactProblem("dcs-unreachable", host.name, {"seconds": manager.dcs_silent_s})
-    if manager.lacks_sync_standby and _is_primary(host):
+    if manager.lacks_sync_standby and host.is_primary:
         yield FactProblem("no-sync-standby", host.name)
         return
     states = (
-        {standby.sync_state for standby in host.server.standbys}
-        if host.server and _is_primary(host)
-        else set()
+        {standby.sync_state for standby in host.server.standbys} if host.server and host.is_primary else set()
     )
     if manager.is_synchronous and states and not states & {"sync", "quorum"}:
         yield FactProblem("sync-not-in-force", host.name)
-
-
-def _membership(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    """Compare a node with the members that the primary's Patroni sees."""
-    if (server := host.server) is None:
-        return
-    primary = _primary_of(server, hosts)
-    manager = primary.manager if primary else None
-    if manager is None or not manager.members:
-        return
-    if host.member_name and host.member_name not in manager.members:
-        yield FactProblem("not-a-member", host.name, {"member": host.member_name})
-    if (names := server.altered_standby_names) is not None:
-        others = {member.lower() for member in manager.members if member != host.member_name}
-        listed = set(re.findall(r"[\w.*-]+", names.lower()))
-        if manager.is_synchronous or (listed and not listed & {"*", *others}):
-            yield FactProblem("standby-names-altered", host.name)
-
-
-def _primary_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> ObservedHost | None:
-    """Return the first primary of a server's cluster."""
-    for host in hosts:
-        if host.server and _is_primary(host) and host.server.system_identifier == server.system_identifier:
-            return host
-    return None
 
 
 def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
@@ -240,8 +172,8 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
         yield FactProblem("line-rejected", host.name, {"place": place})
     if server.pending_restart:
         yield FactProblem("pending-restart", host.name, {"names": ", ".join(server.pending_restart)})
-    if _is_primary(host):
-        first = _primary_of(server, hosts)
+    if host.is_primary:
+        first = drift.primary_of(server, hosts)
         if first and first is not host:
             yield FactProblem("two-primaries", host.name, {"other": first.name})
         yield from _primary(host, server)
@@ -277,7 +209,7 @@ def weakens_commits(value: str, *, is_synchronous: bool) -> bool:
 
 
 def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    primaries = [node.server for node in hosts if node.server and _is_primary(node)]
+    primaries = [node.server for node in hosts if node.server and node.is_primary]
     is_synchronous = any(primary.settings.get("synchronous_standby_names") for primary in primaries)
     is_synchronous |= any(node.manager.is_synchronous for node in hosts if node.manager)
     for database, value in host.pooler_commit_modes.items():
@@ -289,7 +221,7 @@ def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
         is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)
         if is_weak or (name, value) == ("fsync", "off"):
             yield FactProblem("running-not-durable", host.name, {"name": name, "value": value})
-    for setting in server.role_settings if _is_primary(host) else ():
+    for setting in server.role_settings if host.is_primary else ():
         if setting.name == "synchronous_commit" and weakens_commits(
             setting.value, is_synchronous=is_synchronous
         ):
@@ -309,6 +241,8 @@ def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fact
         yield FactProblem("haproxy-backend-down", host.name, {"name": name})
     for name in host.faulted_instances:
         yield FactProblem("keepalived-in-fault", host.name, {"name": name})
+    for program, names in host.changed_at_runtime.items():
+        yield FactProblem("changed-at-runtime", host.name, {"program": program, "names": ", ".join(names)})
     if host.unlike_pooler_users:
         yield FactProblem(
             "pooler-users-differ", host.name, {"users": ", ".join(host.unlike_pooler_users[:5])}
@@ -323,9 +257,7 @@ def _routes(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fact
 
 
 def _candidates(hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    barred = {
-        host.name: host.manager.barred_by if host.manager else "" for host in hosts if _is_standby(host)
-    }
+    barred = {host.name: host.manager.barred_by if host.manager else "" for host in hosts if host.is_standby}
     if all(barred.values()):
         yield from (FactProblem("standby-barred", name, {"reason": why}) for name, why in barred.items())
 

@@ -94,6 +94,11 @@ async def observe_patroni(host: LiveHost, patroni: LiveService) -> ManagerAnswer
         ),
         is_synchronous=is_synchronous,
         members=[printable(str(member.get("name"))) for member in members],
+        sync_members=[
+            printable(str(member.get("name")))
+            for member in members
+            if member.get("role") in ("sync_standby", "quorum_standby")
+        ],
         maximum_lag_bytes=_integer(dynamic.get("maximum_lag_on_failover"), 1 << 20),
     )
     return ManagerAnswer(_patroni_logins(patroni, members, dynamic), dynamic)

@@ -16,6 +16,8 @@ VERSION: Final = 1
 WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
 """The programs whose processes read their configuration only when they start."""
 
+LOCAL_SOCKET: Final = "local"
+
 UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
 """``exited``: systemd calls the unit active, but it has no process. ``skipped``: its condition is not met."""
 
@@ -138,6 +140,17 @@ class SlotFact:
     is_active: bool
     is_lost: bool
     retained_bytes: int
+    is_logical: bool = False
+
+
+@dataclass(slots=True)
+class HbaFact:
+    """A rule of pg_hba.conf. source: a network, a name such as ``samenet``, or ``LOCAL_SOCKET``."""
+
+    databases: list[str]
+    users: list[str]
+    source: str
+    rejects: bool
 
 
 @dataclass(slots=True)
@@ -170,6 +183,7 @@ class ServerFact:
         free_bytes: For the data directory or the WAL, whichever has less.
         rejected_lines: The places in its configuration files that it cannot parse or apply, as ``FILE:LINE``.
         altered_standby_names: What ALTER SYSTEM has set synchronous_standby_names to, or None.
+        client_addresses: Where the sessions of roles other than superusers come from.
     """
 
     system_identifier: str
@@ -187,6 +201,8 @@ class ServerFact:
     free_bytes: int | None = None
     rejected_lines: list[str] = field(default_factory=list)
     altered_standby_names: str | None = None
+    hba: list[HbaFact] = field(default_factory=list)
+    client_addresses: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -207,6 +223,7 @@ class ManagerFact:
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
         lacks_sync_standby: Patroni is in synchronous mode, and the DCS names no synchronous standby.
         members: The names of Patroni's members in the DCS.
+        sync_members: Those that the DCS calls synchronous.
     """
 
     name: Literal["patroni", "repmgr"]
@@ -219,6 +236,7 @@ class ManagerFact:
     maximum_lag_bytes: int | None = None
     is_synchronous: bool = False
     members: list[str] = field(default_factory=list)
+    sync_members: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -244,6 +262,16 @@ class DisabledRoute:
 
 
 @dataclass(slots=True)
+class ProxyTarget:
+    """A server in a running HAProxy's backend for writes. check_status: such as L7OK or L4TOUT."""
+
+    backend: str
+    address: str
+    port: int
+    check_status: str
+
+
+@dataclass(slots=True)
 class ObservedHost:
     """One host.
 
@@ -257,6 +285,9 @@ class ObservedHost:
         faulted_instances: keepalived's instances that cannot take their address.
         unlogged_table: One such table of the primary, or "".
         member_name: The name in Patroni's configuration, or "".
+        changed_at_runtime: The settings whose running values differ from the file, by program.
+        misresolved_names: The other hosts' names that its services use, and that resolve to a foreign address here.
+        missing_libraries: Those that its PostgreSQL preloads, or that a function needs, and that are not installed.
         unobserved: What could not be observed.
     """
 
@@ -280,7 +311,38 @@ class ObservedHost:
     faulted_instances: list[str] = field(default_factory=list)
     unlogged_table: str = ""
     member_name: str = ""
+    proxy_targets: list[ProxyTarget] = field(default_factory=list)
+    changed_at_runtime: dict[str, list[str]] = field(default_factory=dict)
+    misresolved_names: dict[str, str] = field(default_factory=dict)
+    missing_libraries: list[str] = field(default_factory=list)
     unobserved: list[str] = field(default_factory=list)
+
+    @property
+    def is_primary(self) -> bool:
+        """Whether its PostgreSQL accepts writes, and is not repmgr's witness."""
+        is_witness = self.manager is not None and self.manager.is_witness
+        return self.server is not None and not self.server.is_standby and not is_witness
+
+    @property
+    def is_standby(self) -> bool:
+        """Whether its PostgreSQL is in recovery."""
+        return self.server is not None and self.server.is_standby
+
+    @property
+    def may_be_promoted(self) -> bool:
+        """Whether it is a standby that no tag or priority rules out."""
+        return self.is_standby and not (self.manager and self.manager.barred_by)
+
+    @property
+    def own_addresses(self) -> list[str]:
+        """Its addresses without their prefixes, except for the virtual ones."""
+        held = (address.partition("/")[0] for address in self.addresses)
+        return [address for address in held if address not in self.virtual_addresses]
+
+    @property
+    def ports(self) -> set[int]:
+        """The ports on which the cluster's programs listen for other hosts."""
+        return {listener.port for process in self.processes for listener in process.listeners}
 
     def runs(self, *programs: str) -> bool:
         """Return whether one of some programs was running."""

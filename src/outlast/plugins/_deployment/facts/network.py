@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from ipaddress import IPv4Interface
+from ipaddress import IPv4Address, IPv4Interface
 from typing import Any, Final
 
 from outlast._secrets import redacted
@@ -31,6 +31,7 @@ _DIALLED: Final = {
     "pgpool": r"(?m)^\s*(?:backend|wd)_port\d*\s*=.*",
     "zookeeper": r"(?m)^\s*server\.\d+\s*=.*",
 }
+_AS_ENDPOINT: Final = r"""(?<![\w.-]){name}:\d|host\w*\s*[:=]\s*['"]?{name}(?![\w.-])"""
 _RESULTS: Final[Mapping[str, Any]] = {"0": "open", "124": "timed out"}
 
 
@@ -55,11 +56,8 @@ def dialled_ports(service: LiveService) -> list[int]:
 def _addresses(source: LiveHost, target: LiveHost, listener: ListenerFact) -> list[str]:
     """Return the addresses of the target at which the source may find a listener."""
     ours = [IPv4Interface(address) for address in source.facts.addresses]
-    theirs = [
-        interface.ip
-        for interface in map(IPv4Interface, target.facts.addresses)
-        if all(interface.ip != own.ip for own in ours)
-    ]
+    theirs = [IPv4Address(address) for address in target.facts.own_addresses]
+    theirs = [address for address in theirs if all(address != own.ip for own in ours)]
     if listener.address:
         return [listener.address] if listener.address in map(str, theirs) else []
     near = [address for address in theirs if any(address in own.network for own in ours)]
@@ -87,6 +85,21 @@ async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
     for key, some in places.items():
         best = min((statuses.get(place, "1") for place in some), key=int)
         source.facts.connections.append(ConnectionFact(*key, _RESULTS.get(best, "refused")))
+
+
+async def observe_names(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
+    """Record the other hosts' names that a host's services connect to, and that lead elsewhere on this host."""
+    text = code_of("\n".join(service.text for service in source.services))
+    used = {
+        host.facts.name: host
+        for host in hosts
+        if host is not source and re.search(_AS_ENDPOINT.format(name=re.escape(host.facts.name)), text)
+    }
+    resolved = (await ask(source.access, _RESOLVE, sorted(used)))["address"] if used else {}
+    for name, host in used.items():
+        address = resolved.get(name, "").strip()
+        if address and address not in host.facts.own_addresses:
+            source.facts.misresolved_names[name] = printable(address)
 
 
 async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost]) -> None:

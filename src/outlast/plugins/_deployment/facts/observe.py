@@ -62,6 +62,7 @@ async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
     function = next(filter(None, map(auth_function_name, queries)), None)
     logins = await together(_observe_host(host, function) for host in hosts)
     await together(network.observe_ports(host, hosts) for host in hosts)
+    await together(network.observe_names(host, hosts) for host in hosts)
     for host, own in zip(hosts, logins, strict=True):  # in turn, because each login takes a WAL sender
         await network.observe_logins(host, own, hosts)
     await proxies.compare_pooler_users(hosts)
@@ -80,7 +81,7 @@ async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -
     if postgres := host.service("postgres"):
         session = ServerSession(host, postgres)
         server_settings = await session.observe()
-        if host.facts.server and not host.facts.server.is_standby:
+        if host.facts.server:
             await session.observe_databases(auth_function)
     answer = managers.ManagerAnswer()
     if patroni := host.service("patroni"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -12,7 +12,7 @@ from outlast.config.importers.base import Source
 from outlast.errors import ConfigError
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._deployment.facts.clients import psql
-from outlast.plugins._deployment.facts.model import DisabledRoute
+from outlast.plugins._deployment.facts.model import DisabledRoute, ProxyTarget
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import printable
 from outlast.plugins.postgres.importers.haproxy_file import WRITE, read_sections
@@ -29,6 +29,23 @@ with socket.socket(socket.AF_UNIX) as haproxy:
     sys.stdout.buffer.write(haproxy.makefile("rb").read())' "$1"
 fi
 """
+_PGBOUNCER: Final = r"""
+record fact table; {console} -c 'SHOW DATABASES'
+record fact config; {console} -c 'SHOW CONFIG'
+record fact state; {console} -c 'SHOW STATE'
+record fact log; tail -c 8000000 "$1" | grep -aE '(PAUSE|RESUME) command issued|process up' | tail -1
+"""
+_POOLER_LIMITS: Final = (
+    "max_client_conn",
+    "default_pool_size",
+    "max_db_connections",
+    "max_user_connections",
+    "server_login_retry",
+    "server_connect_timeout",
+    "query_timeout",
+    "query_wait_timeout",
+    "client_idle_timeout",
+)
 _KEEPALIVED_LOG: Final = r"""
 record fact log
 timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -iE 'entering|now in|Starting Keepalived|VRRP_Script'
@@ -54,19 +71,36 @@ async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
         host.facts.unobserved.append(subject)
     with suppress(ConfigError):  # the review reports it
         sections = read_sections(Source("haproxy.cfg", haproxy.text))
-        backends = {
-            section.name
-            for section in sections
-            if section.servers and section.leads_to != "other" and section.role == WRITE
-        }
-        for row in (row for row in rows if row.get("pxname") in backends):
-            state = row.get("status", "")
-            if row.get("svname") == "BACKEND":
-                host.facts.dead_backends += [printable(row["pxname"])] * (state == "DOWN")
-            elif state in ("MAINT", "DRAIN") or row.get("weight") == "0":
-                name = printable(f"{row['pxname']}/{row['svname']}")
-                state = f"the state {state}" if state in ("MAINT", "DRAIN") else "the weight 0"
-                host.facts.disabled_routes.append(DisabledRoute("haproxy", name, state))
+        for section in sections:
+            own = [row for row in rows if row.get("pxname") == section.name]
+            if not section.servers:
+                _note_frontend(host, own)
+            elif section.leads_to != "other" and section.role == WRITE:
+                _note_frontend(host, own)
+                _note_backend(host, own)
+
+
+def _note_frontend(host: LiveHost, rows: list[dict[str, str]]) -> None:
+    for row in rows:
+        if row.get("svname") == "FRONTEND" and row.get("status") in ("STOP", "PAUSED"):
+            host.facts.disabled_routes.append(DisabledRoute("frontend", printable(row["pxname"]), "disabled"))
+
+
+def _note_backend(host: LiveHost, rows: list[dict[str, str]]) -> None:
+    for row in rows:
+        backend, state = printable(row["pxname"]), row.get("status", "")
+        if row.get("svname") == "BACKEND" and state == "DOWN":
+            host.facts.dead_backends.append(backend)
+        if row.get("svname") in ("FRONTEND", "BACKEND"):
+            continue
+        if state in ("MAINT", "DRAIN") or row.get("weight") == "0":
+            state = f"the state {state}" if state in ("MAINT", "DRAIN") else "the weight 0"
+            host.facts.disabled_routes.append(
+                DisabledRoute("haproxy", printable(f"{backend}/{row['svname']}"), state)
+            )
+        if place := re.fullmatch(r"(\d+(?:\.\d+){3}):(\d{1,5})", row.get("addr", "")):
+            check_status = printable(row.get("check_status", "").removeprefix("* "))  # a check in progress
+            host.facts.proxy_targets.append(ProxyTarget(backend, place[1], int(place[2]), check_status))
 
 
 async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
@@ -82,11 +116,17 @@ async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
         "user": "pgbouncer",
         "dbname": "pgbouncer",
     }
-    show = (
-        f"record fact table; {psql(host, login, is_sql=False)} --csv -P tuples_only=off -c 'SHOW DATABASES'"
-    )
-    records = await pgbouncer.ask(subject, show)
-    if not (rows := _rows(records["fact"].get("table", "") if records else "")):
+    console = f"{psql(host, login, is_sql=False)} --csv -P tuples_only=off"
+    arguments = [settings.get("pgbouncer.logfile", "/dev/null")]
+    records = await pgbouncer.ask(subject, _PGBOUNCER.format(console=console), arguments)
+    found = records["fact"] if records else {}
+    if _is_paused(found.get("state", ""), found.get("log", "")):
+        host.facts.disabled_routes.append(DisabledRoute("pgbouncer", "*", "paused"))
+    if "%include" not in pgbouncer.text and (
+        changed := _changed_limits(_rows(found.get("config", "")), settings)
+    ):
+        host.facts.changed_at_runtime["PgBouncer"] = changed
+    if not (rows := _rows(found.get("table", ""))):
         host.facts.unobserved.append(subject)
     host.facts.disabled_routes += [
         DisabledRoute("pgbouncer", printable(row.get("name", "")), state)
@@ -94,6 +134,24 @@ async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
         for state in ("paused", "disabled")
         if row.get(state) == "1"
     ]
+
+
+def _is_paused(state: str, log: str) -> bool:
+    """Before 1.19, which has SHOW STATE, only the log shows a PAUSE of all databases."""
+    return "paused,yes" in state if state.strip() else "PAUSE command" in log
+
+
+def _changed_limits(rows: list[dict[str, str]], settings: Mapping[str, str]) -> list[str]:
+    """Return the limits in SHOW CONFIG that have neither the file's value nor, without one, the default."""
+    changed = []
+    for row in rows:
+        if (name := row.get("key", "")) in _POOLER_LIMITS:
+            with suppress(ValueError):  # before 1.15, there is no column for the default
+                if float(row.get("value", "")) != float(
+                    settings.get(f"pgbouncer.{name}") or row.get("default", "")
+                ):
+                    changed.append(name)
+    return changed
 
 
 async def observe_pgpool(host: LiveHost, pgpool: LiveService) -> None:

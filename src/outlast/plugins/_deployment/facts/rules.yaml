@@ -1,10 +1,10 @@
-# The texts of the checks in checks.py. An error prevents a failover or loses commits.
+# The texts of the checks in checks.py and drift.py. An error prevents a failover or loses commits.
 # bars_promotion: the host cannot take over, so a drill on an attached cluster does not count it as a candidate.
 service-stopped:
   severity: error
   summary: "{unit}.service is enabled on {host}, but {state}"
   consequence: The cluster would go into its next failure without it.
-  correction: Find out why with systemctl status {unit}, and start it.
+  correction: Find the cause with journalctl -u {unit}, remove it, and start the service.
 service-unused:
   severity: warning
   summary: "{unit}.service is enabled on {host}, but {state}, and its program runs on no host"
@@ -115,17 +115,17 @@ login-refused:
   severity: error
   summary: "{host} cannot log in to {other} as {role} for {purpose}: {error}"
   consequence: Open connections hide this. After a failover, {host} cannot work with {other}.
-  correction: Correct the password or the role, or pg_hba.conf on {other}.
+  correction: Correct the password, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
 rewind-refused:
   severity: warning
   summary: "{host} cannot log in to {other} as {role} for pg_rewind: {error}"
   consequence: As a former primary, {host} cannot be rewound to follow {other}.
-  correction: Correct the password or the role, or pg_hba.conf on {other}.
+  correction: Correct the password, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
 dcs-members-down:
   severity: error
   summary: etcd on {host} reaches only {reachable} of its {members} voting members
   consequence: The DCS loses its quorum with one more member, and then no standby is promoted.
-  correction: Start the missing members, or remove them with etcdctl member remove.
+  correction: Start the missing members, and check the network between them. Use etcdctl member remove only for one that is gone for good.
 dcs-alarm:
   severity: error
   summary: etcd on {host} has the alarm {alarm}
@@ -158,6 +158,40 @@ standby-names-altered:
   summary: ALTER SYSTEM has set synchronous_standby_names on {host}
   consequence: That overrides Patroni. As the primary, this node blocks commits, or waits for other standbys than Patroni promotes.
   correction: Run ALTER SYSTEM RESET synchronous_standby_names on {host}, and reload PostgreSQL.
+sync-names-differ:
+  severity: error
+  summary: The primary {host} runs with synchronous_standby_names = '{value}', but Patroni would promote only {members}
+  consequence: Another standby can confirm a commit, which a failover then loses.
+  correction: If this lasts, run patronictl switchover. Patroni sets the parameter again on the new primary.
+standby-name-twice:
+  severity: error
+  summary: Several replication connections to the primary {host} have the synchronous name {name}
+  consequence: Either one can confirm a commit, so the standby that is promoted may lack it.
+  correction: Find them in pg_stat_replication, and give each its own application_name.
+clients-refused: &hba
+  severity: error
+  summary: pg_hba.conf on {host} lacks the primary's rule for the databases {databases} and the users {users} from {source}
+  consequence: After a failover to {host}, those clients are refused.
+  correction: Add that rule on {host}, and reload PostgreSQL. If Patroni's postgresql.pg_hba is set, add it there.
+hba-rule-missing:
+  <<: *hba
+  severity: warning
+  consequence: After a failover to {host}, such clients are refused. None of them has a session now.
+library-missing:
+  severity: error
+  summary: PostgreSQL on {host} needs the library {library}, which is not installed there
+  consequence: Its functions fail after a failover to {host}. If it is preloaded, the server does not start again.
+  correction: Install its package on {host}.
+name-misresolved:
+  severity: error
+  summary: On {host}, the name {name} resolves to {address}, which is not an address of that host
+  consequence: The services on {host} that use this name do not reach {name}.
+  correction: Correct /etc/hosts or DNS, and reload those services.
+slot-not-copied:
+  severity: warning
+  summary: The logical replication slot {slot} exists only on the primary {host}
+  consequence: After a failover, its consumer cannot resume and must start from a new snapshot.
+  correction: List it in Patroni's slots, or synchronise it as PostgreSQL 17's failover slots do.
 standby-barred:
   severity: error
   bars_promotion: true
@@ -253,6 +287,21 @@ haproxy-route-disabled:
   summary: The running HAProxy on {host} has the server {name} with {state}
   consequence: If that node becomes the primary, this proxy sends it no writes.
   correction: On HAProxy's stats socket, set that server's state to ready and its weight above 0.
+frontend-route-disabled:
+  severity: error
+  summary: The running HAProxy on {host} has the frontend {name} {state}
+  consequence: Clients that reach this proxy are refused.
+  correction: On HAProxy's stats socket, run enable frontend {name}.
+haproxy-misses-node:
+  severity: error
+  summary: "The running HAProxy on {host} cannot send the backend {backend} to {other}: {problem}"
+  consequence: After a failover to {other}, the clients of this proxy cannot write.
+  correction: Compare show servers state on its stats socket with haproxy.cfg and the node, and restart HAProxy.
+changed-at-runtime:
+  severity: error
+  summary: "{program} on {host} runs with other values than its file has: {names}"
+  consequence: A lab runs the file, so it cannot show what these values do in a failover.
+  correction: Put the values that you want into the file, and restart {program}.
 haproxy-backend-down:
   severity: error
   summary: The running HAProxy on {host} has no server up in the backend {name}

@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterable
+from ipaddress import ip_address, ip_network
 from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
 from outlast.plugins._deployment.facts.clients import parsed, patroni_login, psql
-from outlast.plugins._deployment.facts.model import AuthFunction, ServerFact
+from outlast.plugins._deployment.facts.model import LOCAL_SOCKET, AuthFunction, ServerFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import printable
 
@@ -55,6 +56,14 @@ SELECT json_build_object(
   'altered_standby_names', (
     SELECT setting FROM pg_file_settings
     WHERE lower(name) = 'synchronous_standby_names' AND sourcefile LIKE '%.auto.conf' ORDER BY seqno DESC LIMIT 1),
+  'hba', array(
+    SELECT json_build_object('databases', database, 'users', user_name, 'rejects', auth_method = 'reject', 'source',
+      CASE WHEN type = 'local' THEN '{LOCAL_SOCKET}' ELSE concat_ws('/', address, netmask) END)
+    FROM pg_hba_file_rules WHERE error IS NULL LIMIT 2000),
+  'client_addresses', array(
+    SELECT DISTINCT coalesce(host(client_addr), '{LOCAL_SOCKET}')
+    FROM pg_stat_activity JOIN pg_roles r ON r.oid = usesysid
+    WHERE backend_type = 'client backend' AND NOT rolsuper LIMIT 1000),
   'archiver', (
     SELECT json_build_object('waiting_segments', waiting, 'is_failing',
       waiting > 0 AND coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false))
@@ -62,6 +71,7 @@ SELECT json_build_object(
       (SELECT count(*) AS waiting FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready') ready),
   'slots', array(
     SELECT json_build_object('name', slot_name, 'is_active', active,
+      'is_logical', slot_type = 'logical' AND NOT temporary,
       'is_lost', coalesce(to_json(s) ->> 'wal_status' = 'lost', false),
       'retained_bytes', coalesce({_POSITION} - restart_lsn, 0))
     FROM pg_replication_slots s),
@@ -83,6 +93,17 @@ WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalo
 _UNLOGGED: Final = """
 SELECT current_database() || '.' || oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' LIMIT 1
 """
+# A standby has the primary's catalogs, so it knows which libraries it would need.
+_MISSING_LIBRARIES: Final = r"""
+SELECT json_agg(DISTINCT library) FROM (
+  SELECT probin FROM pg_proc WHERE probin IS NOT NULL
+  UNION SELECT regexp_split_to_table(current_setting('shared_preload_libraries'), '[\s,"]+')
+) needed (library), replace(
+  CASE WHEN library LIKE '%/%' THEN library ELSE '$libdir/' || library END,
+  '$libdir', (SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR')) path
+WHERE library <> '' AND (library LIKE '%/%' OR current_setting('dynamic_library_path') = '$libdir')
+  AND (pg_stat_file(path, true)).size IS NULL AND (pg_stat_file(path || '.so', true)).size IS NULL
+"""
 _DATABASES: Final = (
     "SELECT json_agg(datname) FROM (SELECT datname FROM pg_database WHERE datallowconn LIMIT 30) d"
 )
@@ -90,6 +111,15 @@ _PID_FILE: Final = r"""
 record fact pid_file; cat "$1/postmaster.pid"
 record fact free; df -Pk "$1" "$1/pg_wal/"
 """
+
+
+def _with_prefix(source: str) -> str:
+    """pg_hba_file_rules gives a network with its mask."""
+    address, _, mask = source.partition("/")
+    try:
+        return str(ip_network((address, int(ip_address(mask)).bit_count()), strict=False))
+    except ValueError:
+        return source
 
 
 class ServerSession:
@@ -114,6 +144,8 @@ class ServerSession:
             return {}
         free_kb = re.findall(r"(?m) (\d+) +\d+% ", records["fact"].get("free", ""))
         server.free_bytes = min((int(kilobytes) << 10 for kilobytes in free_kb), default=None)
+        for rule in server.hba:
+            rule.source = _with_prefix(rule.source)
         self._host.facts.server = server
         self._postgres.fact.files = [
             printable(named[key]) for key in ("config_file", "hba_file", "ident_file") if key in named
@@ -146,9 +178,13 @@ class ServerSession:
         return records["fact"].get("answer", "") if records else ""
 
     async def observe_databases(self, auth_function: tuple[str, str] | None) -> None:
-        """Record an unlogged table if there is one, and the function of PgBouncer's ``auth_query``."""
-        subject = "the primary's databases"
+        """Record missing libraries. On the primary, also an unlogged table and the function of ``auth_query``."""
+        subject = "PostgreSQL's databases"
         databases = [str(name) for name in parsed(await self._query(subject, _DATABASES)) or ()]
+        missing = parsed(await self._query(subject, _MISSING_LIBRARIES, databases)) or ()
+        self._host.facts.missing_libraries = [printable(str(library)) for library in missing]
+        if self._host.facts.is_standby:
+            return
         self._host.facts.unlogged_table = printable(await self._query(subject, _UNLOGGED, databases))
         if auth_function:
             await self._observe_auth_function(databases, *auth_function)

@@ -56,6 +56,7 @@ do
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
   record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|PG|PATRONI_|ETCD_)'
   record age "$pid"; ps -o etimes= -p "$pid"; ps -o etimes=,comm= --ppid "$pid" | sed -n 's/ *haproxy$//p'
+  record now "$pid"; date +%s
   record account "$pid"; getent passwd "$(awk '/^Uid:/ { print $3 }' "/proc/$pid/status")"
   started="$started $(sed -n 's|.*/system\.slice/\(.*/\)\{0,1\}\([^/]*\)\.service.*|\2|p' "/proc/$pid/cgroup")"
 done
@@ -79,7 +80,7 @@ for path; do
   for file in "$path" "$path"/*.yml "$path"/*.yaml "$path"/*.cfg "$path"/*.hcl "$path"/*.json; do
     [ -f "$file" ] && [ -r "$file" ] || continue
     record file "$file"; head -c 1048576 "$file"
-    record age "$file"; echo $(($(date +%s) - $(stat -Lc %Y "$file")))
+    record modified "$file"; stat -Lc %Y "$file"
   done
 done
 """
@@ -98,7 +99,7 @@ class LiveService:
     Attributes:
         runner: The command that gives a shell the service's user, groups and view of the files.
         may_gain_privileges: False under ``NoNewPrivileges``, which breaks sudo.
-        age_s: How long it has run. For HAProxy, which starts a worker for each reload, that worker's time.
+        started_s: When it started, in Unix time. For HAProxy, which starts a worker for each reload, that worker's.
         texts: Its configuration files, by path.
         scripts: The scripts that it runs, by path, once its permissions are observed.
     """
@@ -113,7 +114,7 @@ class LiveService:
     variables: dict[str, str]
     runner: list[str]
     may_gain_privileges: bool
-    age_s: int
+    started_s: int
     texts: dict[str, str] = field(default_factory=dict)
     scripts: dict[str, str] = field(default_factory=dict)
 
@@ -228,12 +229,12 @@ def _service(host: LiveHost, records: Records, pid: str) -> LiveService | None:
         variables={"HOME": "".join(account[5:6]) or "/"} | variables,
         runner=runner,
         may_gain_privileges=status.get("NoNewPrivs") != ["1"],
-        age_s=_youngest(part("age")),
+        started_s=_least(part("now")) - _least(part("age")),
     )
 
 
-def _youngest(ages: str) -> int:
-    return min(map(int, re.findall(r"\d{1,12}", ages)), default=0)
+def _least(numbers: str) -> int:
+    return min(map(int, re.findall(r"\d{1,12}", numbers)), default=0)
 
 
 def _listeners(table: str, pid: str, command: str) -> list[ListenerFact]:
@@ -319,7 +320,7 @@ async def _read_configurations(host: LiveHost) -> None:
         }
         service.fact.files = list(service.texts)
         service.fact.changed_files = [
-            path for path in service.texts if _youngest(records["age"].get(path, "")) + 2 < service.age_s
+            path for path in service.texts if _least(records["modified"].get(path, "")) > service.started_s
         ]
         if paths and not service.texts:
             host.facts.unobserved.append(f"the configuration of the running {service.fact.program}")

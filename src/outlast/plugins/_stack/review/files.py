@@ -122,6 +122,8 @@ def _read_hosts(review: FileReview, stack: Stack, *, by_host: bool) -> None:
             ):
                 at = FileSetting("pgpool_node_id", origin, 1, ("pgpool_node_id",), text_of(origin).strip())
                 review.files.append(FileSettings(at, host=host.name))
+        observed = stack.observed.host(host.name) if stack.observed else None
+        programs |= {unit.program for unit in observed.units if unit.is_enabled} if observed else set()
         for program in (
             sorted({"patroni", "repmgrd", "pgpool", "etcd", "haproxy", "keepalived"} - programs)
             if by_host

@@ -46,6 +46,7 @@ _OPTIONS: Final = (
     _PasswordOption(r"sendemail", ("-xp",)),
     _PasswordOption(r"openssl (?:enc|aes[\w-]+)", ("-k", "-K")),
     _PasswordOption(r"curl|etcdctl", ("-u", "-U", "--user", "--username", "--proxy-user"), after_user=":"),
+    _PasswordOption(r"curl", ("-b", "--cookie"), after_user="="),
     _PasswordOption(r"lftp", ("-u",), after_user=","),
     _PasswordOption(r"smbclient|rpcclient|net rpc", ("-U", "--user"), after_user="%"),
 )

@@ -1,0 +1,181 @@
+"""Compares each node and proxy with the primary. What only a standby has wrong shows no earlier than the failover."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_network
+
+from outlast.plugins._deployment.facts.model import (
+    LOCAL_SOCKET,
+    HbaFact,
+    ObservedHost,
+    ProxyTarget,
+    ServerFact,
+)
+from outlast.plugins._deployment.facts.problem import FactProblem
+
+
+def problems_of(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    """Yield the problems of one host."""
+    yield from _proxy_targets(host, hosts)
+    if host.server is None or (primary := primary_of(host.server, hosts)) is None:
+        return
+    yield from _membership(host, host.server, primary)
+    yield from _libraries(host, primary)
+    if host is primary:
+        yield from _synchronous_standbys(host, host.server)
+        yield from _logical_slots(host, host.server, hosts)
+    elif host.may_be_promoted and primary.server:
+        yield from _client_rules(host, host.server, primary.server, hosts)
+
+
+def primary_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> ObservedHost | None:
+    """Return the first primary of a server's cluster."""
+    return next((host for host in _nodes_of(server, hosts) if host.is_primary), None)
+
+
+def _nodes_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> list[ObservedHost]:
+    return [
+        host for host in hosts if host.server and host.server.system_identifier == server.system_identifier
+    ]
+
+
+def _standby_names(setting: str) -> set[str]:
+    """Return the names in a value of synchronous_standby_names, in lower case."""
+    listed = re.sub(r"(?i)^\s*(?:any|first)?\s*\d+\s*\(", "", setting)
+    return {(quoted or plain).lower() for quoted, plain in re.findall(r'"([^"]+)"|([^\s,()"]+)', listed)}
+
+
+def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -> Iterator[FactProblem]:
+    manager = primary.manager
+    if manager is None or not manager.members:
+        return
+    if host.member_name and host.member_name not in manager.members:
+        yield FactProblem("not-a-member", host.name, {"member": host.member_name})
+    if server.altered_standby_names is not None:
+        others = {member.lower() for member in manager.members if member != host.member_name}
+        listed = _standby_names(server.altered_standby_names)
+        if manager.is_synchronous or (listed and not listed & {"*", *others}):
+            yield FactProblem("standby-names-altered", host.name)
+
+
+def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
+    """Patroni promotes a standby that the DCS calls synchronous, so no other may confirm a commit."""
+    if primary.manager is None or not primary.manager.sync_members:
+        return
+    setting = server.settings.get("synchronous_standby_names", "")
+    listed, promotable = _standby_names(setting), {name.lower() for name in primary.manager.sync_members}
+    connected = Counter(standby.name.lower() for standby in server.standbys)
+    confirming = set(connected) if "*" in listed else listed
+    if confirming - promotable:
+        words = {"value": setting, "members": ", ".join(primary.manager.sync_members)}
+        yield FactProblem("sync-names-differ", primary.name, words)
+    for name in sorted(confirming):
+        if connected[name] > 1:
+            yield FactProblem("standby-name-twice", primary.name, {"name": name})
+
+
+def _logical_slots(
+    primary: ObservedHost, server: ServerFact, hosts: Sequence[ObservedHost]
+) -> Iterator[FactProblem]:
+    standbys = [node.server for node in _nodes_of(server, hosts) if node.server and node.is_standby]
+    copied = {slot.name for standby in standbys for slot in standby.slots}
+    for slot in server.slots:
+        if standbys and slot.is_logical and slot.name not in copied:
+            yield FactProblem("slot-not-copied", primary.name, {"slot": slot.name})
+
+
+def _libraries(host: ObservedHost, primary: ObservedHost) -> Iterator[FactProblem]:
+    """A function whose library the primary lacks too is broken already, and no failover makes that worse."""
+    preloaded = host.server.settings.get("shared_preload_libraries", "") if host.server else ""
+    for library in host.missing_libraries:
+        if library in re.split(r'[\s,"]+', preloaded) or library not in primary.missing_libraries:
+            yield FactProblem("library-missing", host.name, {"library": library})
+
+
+def _client_rules(
+    standby: ObservedHost, server: ServerFact, primary: ServerFact, hosts: Sequence[ObservedHost]
+) -> Iterator[FactProblem]:
+    """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
+    if not server.hba:
+        return
+    # Each node may list the others one by one. The logins between the nodes are tried instead.
+    between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
+    clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
+    for rule in primary.hba:
+        if (
+            rule.rejects
+            or rule.source in between_nodes
+            or rule.databases == ["replication"]
+            or rule in server.hba
+        ):
+            continue
+        deciding = next((own for own in server.hba if _covers(own, rule)), None)
+        if deciding is None or deciding.rejects:
+            is_used = any(_includes(rule.source, client) for client in clients)
+            words = {
+                "databases": ",".join(rule.databases),
+                "users": ",".join(rule.users),
+                "source": rule.source,
+            }
+            yield FactProblem("clients-refused" if is_used else "hba-rule-missing", standby.name, words)
+
+
+def _covers(rule: HbaFact, other: HbaFact) -> bool:
+    """Return whether a rule may match all that another does. What only the server can resolve counts as a match."""
+
+    def has_all(names: list[str], others: list[str]) -> bool:
+        is_open = any(re.match(r"all$|same|[+@/]", name) for name in names)
+        return is_open or set(others) - {"replication"} <= set(names)
+
+    is_name = rule.source != LOCAL_SOCKET and "/" not in rule.source
+    has_source = (is_name and other.source != LOCAL_SOCKET) or _includes(rule.source, other.source)
+    return has_source and has_all(rule.databases, other.databases) and has_all(rule.users, other.users)
+
+
+def _includes(source: str, other: str) -> bool:
+    try:
+        outer, inner = ip_network(source, strict=False), ip_network(other, strict=False)
+    except ValueError:
+        return source == other
+    return inner.network_address in outer and inner.prefixlen >= outer.prefixlen
+
+
+def _proxy_targets(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+    """In each backend that leads to a primary, every standby needs a server that would work as well."""
+    for target in proxy.proxy_targets:
+        primary = next((host for host in hosts if host.is_primary and _leads_to(target, proxy, host)), None)
+        if primary is None or primary.server is None:
+            continue
+        backend = [other for other in proxy.proxy_targets if other.backend == target.backend]
+        for standby in _nodes_of(primary.server, hosts):
+            if standby.may_be_promoted and (
+                problem := _route_problem(proxy, backend, target, primary, standby)
+            ):
+                words = {"backend": target.backend, "other": standby.name, "problem": problem}
+                yield FactProblem("haproxy-misses-node", proxy.name, words)
+
+
+def _route_problem(
+    proxy: ObservedHost,
+    backend: list[ProxyTarget],
+    working: ProxyTarget,
+    primary: ObservedHost,
+    standby: ObservedHost,
+) -> str:
+    """Return why a backend would not reach a standby as it reaches the primary, or ""."""
+    target = next((target for target in backend if _leads_to(target, proxy, standby)), None)
+    if target is None:
+        return "no server has its address"
+    is_remote = not target.address.startswith("127.")
+    if is_remote and working.port in primary.ports and target.port not in standby.ports:
+        return f"nothing listens on its port {target.port}"
+    if working.check_status == "L7OK" and target.check_status in ("L4CON", "L4TOUT", "L6RSP", "L6TOUT"):
+        return f"its health check cannot connect ({target.check_status})"
+    return ""
+
+
+def _leads_to(target: ProxyTarget, proxy: ObservedHost, node: ObservedHost) -> bool:
+    return node is proxy if target.address.startswith("127.") else target.address in node.own_addresses

@@ -1,0 +1,42 @@
+"""A problem on a running host. Its texts are in rules.yaml."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+from outlast.plugins.postgres._review.model import shipped
+
+
+@dataclass(frozen=True, slots=True)
+class FactProblem:
+    """A rule that a host's facts break. words: fill the rule's texts."""
+
+    rule: str
+    host: str
+    words: Mapping[str, object] = field(default_factory=dict)
+
+    def _entry(self, key: str) -> Any:
+        return shipped(Path(__file__).with_name("rules.yaml"))[self.rule].get(key)
+
+    def text(self, key: str) -> str:
+        """Return its ``summary``, ``consequence`` or ``correction``."""
+        text = str(self._entry(key)).format(host=self.host, **self.words)
+        return "".join(filter(str.isprintable, text))
+
+    @property
+    def severity(self) -> Literal["error", "warning"]:
+        """As in a review."""
+        return "error" if self.is_error else "warning"
+
+    @property
+    def is_error(self) -> bool:
+        """Whether it prevents a failover or loses commits. Any other problem is a warning."""
+        return bool(self._entry("severity") == "error")
+
+    @property
+    def bars_promotion(self) -> bool:
+        """Whether it keeps its host from taking over."""
+        return bool(self._entry("bars_promotion"))
