@@ -104,7 +104,9 @@ _SYNC_NAME = "name=$(patronictl list | awk '/Sync Standby/ { print $2 }')\n"
 _BORROW_NAME = (
     _SYNC_NAME
     + """install -d -o postgres /var/tmp/wal
-systemd-run --unit borrowed --uid postgres pg_receivewal -D /var/tmp/wal -d "application_name=$name"
+export PGPASSWORD=$(awk '/username: replicator/ { getline; print $2 }' /etc/patroni/config.yml)
+systemd-run --unit borrowed --uid postgres -E PGPASSWORD /usr/lib/postgresql/15/bin/pg_receivewal -D /var/tmp/wal \\
+  -d "host=127.0.0.1 user=replicator application_name=$name"
 """
 )
 _USERS = "/etc/pgbouncer/userlist.txt"

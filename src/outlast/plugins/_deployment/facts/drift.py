@@ -99,21 +99,15 @@ def _client_rules(
     standby: ObservedHost, server: ServerFact, primary: ServerFact, hosts: Sequence[ObservedHost]
 ) -> Iterator[FactProblem]:
     """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
-    if not server.hba:
+    if not server.hba or server.hba == primary.hba:
         return
     # Each node may list the others one by one. The logins between the nodes are tried instead.
     between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
     clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
     for rule in primary.hba:
-        if (
-            rule.rejects
-            or rule.source in between_nodes
-            or rule.databases == ["replication"]
-            or rule in server.hba
-        ):
+        if rule.source in between_nodes or rule.databases == ["replication"]:
             continue
-        deciding = next((own for own in server.hba if _covers(own, rule)), None)
-        if deciding is None or deciding.rejects:
+        if _admits(primary.hba, rule) and not _admits(server.hba, rule):
             is_used = any(_includes(rule.source, client) for client in clients)
             words = {
                 "databases": ",".join(rule.databases),
@@ -121,6 +115,12 @@ def _client_rules(
                 "source": rule.source,
             }
             yield FactProblem("clients-refused" if is_used else "hba-rule-missing", standby.name, words)
+
+
+def _admits(rules: Sequence[HbaFact], clients: HbaFact) -> bool:
+    """Return whether the first rule that matches all of some clients lets them log in."""
+    deciding = next((rule for rule in rules if _covers(rule, clients)), None)
+    return deciding is not None and not deciding.rejects
 
 
 def _covers(rule: HbaFact, other: HbaFact) -> bool:

@@ -122,9 +122,8 @@ async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
     found = records["fact"] if records else {}
     if _is_paused(found.get("state", ""), found.get("log", "")):
         host.facts.disabled_routes.append(DisabledRoute("pgbouncer", "*", "paused"))
-    if "%include" not in pgbouncer.text and (
-        changed := _changed_limits(_rows(found.get("config", "")), settings)
-    ):
+    has_other_files = re.search(r"(?m)^\s*%include", pgbouncer.text)
+    if not has_other_files and (changed := _changed_limits(_rows(found.get("config", "")), settings)):
         host.facts.changed_at_runtime["PgBouncer"] = changed
     if not (rows := _rows(found.get("table", ""))):
         host.facts.unobserved.append(subject)

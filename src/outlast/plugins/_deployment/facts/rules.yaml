@@ -170,9 +170,9 @@ standby-name-twice:
   correction: Find them in pg_stat_replication, and give each its own application_name.
 clients-refused: &hba
   severity: error
-  summary: pg_hba.conf on {host} lacks the primary's rule for the databases {databases} and the users {users} from {source}
+  summary: Unlike the primary's, pg_hba.conf on {host} refuses the users {users} from {source} to the databases {databases}
   consequence: After a failover to {host}, those clients are refused.
-  correction: Add that rule on {host}, and reload PostgreSQL. If Patroni's postgresql.pg_hba is set, add it there.
+  correction: Give {host} the primary's rules, and reload PostgreSQL. If Patroni's postgresql.pg_hba is set, change them there.
 hba-rule-missing:
   <<: *hba
   severity: warning
