@@ -86,6 +86,16 @@ def _etcd_alarm(action: str) -> str:
     return f"curl -sf -d '{request}' http://127.0.0.1:2379/v3/maintenance/alarm\n"
 
 
+def _hook(command: str) -> str:
+    """Return the script that makes repmgr run a command on every node after a promotion."""
+    return f"""
+printf '#!/bin/sh\\nfor host in db1 db2 db3; do ssh $host /usr/local/bin/repoint; done\\n' > /usr/local/bin/hook
+printf '#!/bin/sh -e\\n{command}\\n' > /usr/local/bin/repoint
+chmod 755 /usr/local/bin/hook /usr/local/bin/repoint
+echo "event_notification_command='/usr/local/bin/hook'" >> /etc/repmgr.conf
+"""
+
+
 def _firewall(rules: str) -> str:
     return f"echo 'flush ruleset; {rules}' > /etc/nftables.conf; systemctl restart nftables\n"
 
@@ -109,6 +119,7 @@ systemd-run --unit borrowed --uid postgres -E PGPASSWORD /usr/lib/postgresql/15/
   -d "host=127.0.0.1 user=replicator application_name=$name"
 """
 )
+_NO_HOOK = "sed -i /event_notification_command/d /etc/repmgr.conf"
 _USERS = "/etc/pgbouncer/userlist.txt"
 _REPMGR_LOG = "/var/log/postgresql/repmgr.log"
 _HAS_SYNC_STANDBY = "curl -s http://localhost:8008/cluster | grep -q sync_standby"
@@ -328,6 +339,25 @@ REPMGR_MISTAKES = (
         f"chown postgres: {_REPMGR_LOG}",
         r"repmgr\.log|log_file",
     ),
+    # The standbys take the primary's loss for a network split.
+    Mistake(
+        "registered-location",
+        (FIRST,),
+        _sql("update repmgr.nodes set location = 'dc1' where type = 'primary'", "repmgr"),
+        _sql("update repmgr.nodes set location = 'default'", "repmgr"),
+        "location dc1",
+    ),
+    # A promoted standby waits for the node that has failed.
+    Mistake(
+        "waits-for-the-primary",
+        STANDBYS,
+        _sql("alter system set synchronous_standby_names = 'db1'; select pg_reload_conf()"),
+        _sql("alter system reset synchronous_standby_names; select pg_reload_conf()"),
+        "synchronous_standby_names",
+    ),
+    # The hook stops at a log that belongs to root, or in the script that it runs on the other nodes.
+    Mistake("hook-log", STANDBYS, _hook("echo promoted >> /var/log/hook.log"), _NO_HOOK, r"hook\.log"),
+    Mistake("hook-sudo", STANDBYS, _hook("sudo systemctl reload pgbouncer"), _NO_HOOK, "sudo.*pgbouncer"),
     # Nothing watches the primary.
     Mistake("suspended-repmgrd", STANDBYS, "pkill -STOP -x repmgrd", "pkill -CONT -x repmgrd", "repmgrd"),
     # The standbys were registered with priority 0, and not again after their files changed.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import getopt
 import re
 import shlex
 from collections.abc import Iterator
@@ -21,6 +22,7 @@ _INTERPRETER: Final = r"(\S*/)?((ba)?sh|python3?)"
 _PREFIXES: Final = re.compile(
     rf"if|then|elif|else|while|until|do|time|exec|nohup|[!{{]|(\S*/)?(sudo|env|timeout)|{_INTERPRETER}|\w+=.*|\d+s?|-\w"
 )
+_SSH_OPTIONS: Final = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:p:Q:R:S:W:w:"
 _SEPARATOR: Final = re.compile(r"[;&|(]+")
 
 
@@ -83,6 +85,28 @@ def with_constants(script: str) -> str:
         if len(re.findall(rf"(?<![\w${{]){name}\b", code)) == 1:
             script = re.sub(rf"\${name}\b|\$\{{{name}\}}", value, script)
     return re.sub(r"""(?<=[ \t])"([\w./:@-]+)"(?=[\s;])""", r"\1", script)
+
+
+def written_files(script: str) -> Iterator[str]:
+    """Yield the literal paths that a shell script redirects to, if failing to open one would do harm."""
+    stops_on_error = re.search(r"(?m)^#!.* -\w*e|^\s*set +(-\w*e|-o errexit)", script)
+    for line in command_lines(with_constants(script)):
+        for operator, path in re.findall(r"(>>?)\s*(/[\w./@-]+)(?![\w./@$-])", line.text):
+            is_log_entry = operator == ">>" and re.match(r"\s*(echo|printf|date)\b", line.text)
+            may_be_created = re.search(r"\b(mkdir|install)\b", script)
+            is_harmless = "||" in line.text or (is_log_entry and not stops_on_error)
+            if not path.startswith(("/dev/", "/proc/")) and not is_harmless and not may_be_created:
+                yield path
+
+
+def remote_program(ssh: ProgramCall) -> str:
+    """Return the path of the program that an ssh command runs as the same user on another host, or ""."""
+    try:
+        options, (destination, program, *_) = getopt.getopt(list(ssh.arguments), _SSH_OPTIONS)
+    except (getopt.GetoptError, ValueError):
+        return ""
+    user = dict(options).get("-l") or destination.rpartition("@")[0]
+    return program if user in ("", "postgres") and re.fullmatch(r"/[\w./+-]+", program) else ""
 
 
 def invocations(command: str) -> Iterator[ProgramCall]:

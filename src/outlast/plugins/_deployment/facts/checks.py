@@ -81,7 +81,11 @@ def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
                 key: getattr(permission, key) for key in ("program", "user", "target", "needed_by", "problem")
             }
             # A script may test whether a program exists before it calls that.
-            is_optional = permission.needed_by.startswith("/") and permission.problem == "it does not exist"
+            is_optional = (
+                permission.use != "write"
+                and permission.needed_by.startswith("/")
+                and permission.problem == "it does not exist"
+            )
             yield FactProblem(
                 "script-lacks-program" if is_optional else f"cannot-{permission.use}", host.name, words
             )

@@ -26,8 +26,10 @@ def problems_of(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
     yield from _libraries(host, primary)
     if host is primary:
         yield from _synchronous_standbys(host, host.server)
+        yield from _location(host)
         yield from _logical_slots(host, host.server, hosts)
     elif host.may_be_promoted and primary.server:
+        yield from _waits_after_promotion(host, host.server, hosts)
         yield from _client_rules(host, host.server, primary.server, hosts)
 
 
@@ -75,6 +77,31 @@ def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator
     for name in sorted(confirming):
         if connected[name] > 1:
             yield FactProblem("standby-name-twice", primary.name, {"name": name})
+
+
+def _location(primary: ObservedHost) -> Iterator[FactProblem]:
+    """repmgrd promotes nothing unless it sees a node in the primary's location. Source: do_election in repmgrd."""
+    locations = primary.manager.locations if primary.manager else {}
+    own = locations.get(primary.member_name)
+    if own is not None and len(locations) > 1 and list(locations.values()).count(own) == 1:
+        yield FactProblem("alone-in-location", primary.name, {"location": own})
+
+
+def _waits_after_promotion(
+    standby: ObservedHost, server: ServerFact, hosts: Sequence[ObservedHost]
+) -> Iterator[FactProblem]:
+    """repmgr leaves synchronous_standby_names as it is, so a standby's value must name one of its siblings."""
+    if standby.manager is None or standby.manager.name != "repmgr":
+        return
+    setting = server.settings.get("synchronous_standby_names", "")
+    siblings = {
+        node.member_name.lower()
+        for node in _nodes_of(server, hosts)
+        if node.is_standby and node is not standby
+    }
+    listed = _standby_names(setting)
+    if listed and siblings and all(siblings) and not listed & {"*", *siblings}:
+        yield FactProblem("waits-for-no-sibling", standby.name, {"value": setting})
 
 
 def _logical_slots(

@@ -144,6 +144,12 @@ async def observe_repmgr(host: LiveHost, repmgrd: LiveService) -> ManagerAnswer:
     barred_by = "its inactive record in repmgr.nodes" if node.get("active") is False else barred_by
     is_witness = node.get("type") == "witness"
     host.facts.manager = ManagerFact("repmgr", status.get("is_paused") is True, is_witness, barred_by)
+    host.facts.member_name = printable(str(node.get("node_name")))
+    host.facts.manager.locations = {
+        printable(str(row.get("node_name"))): printable(str(row.get("location")))
+        for row in nodes
+        if row.get("active")
+    }
     passfile = {"passfile": repmgrd.settings["passfile"]} if repmgrd.settings.get("passfile") else {}
     logins = []
     for other in (row for row in nodes if row.get("active")):

@@ -223,6 +223,7 @@ class ManagerFact:
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
         lacks_sync_standby: Patroni is in synchronous mode, and the DCS names no synchronous standby.
         members: The names of Patroni's members in the DCS.
+        locations: repmgr's registered location of each active node, by its name.
         sync_members: Those that the DCS calls synchronous.
     """
 
@@ -237,6 +238,7 @@ class ManagerFact:
     is_synchronous: bool = False
     members: list[str] = field(default_factory=list)
     sync_members: list[str] = field(default_factory=list)
+    locations: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -284,7 +286,7 @@ class ObservedHost:
         dead_backends: HAProxy's backends for writes that have no server up.
         faulted_instances: keepalived's instances that cannot take their address.
         unlogged_table: One such table of the primary, or "".
-        member_name: The name in Patroni's configuration, or "".
+        member_name: Its name for Patroni or repmgr, or "".
         changed_at_runtime: The settings whose running values differ from the file, by program.
         misresolved_names: The other hosts' names that its services use, and that resolve to a foreign address here.
         missing_libraries: Those that its PostgreSQL preloads, or that a function needs, and that are not installed.

@@ -10,6 +10,7 @@ import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Any, Final
 
 from outlast.plugins._deployment.commands import (
@@ -17,7 +18,9 @@ from outlast.plugins._deployment.commands import (
     code_of,
     command_lines,
     invocations,
+    remote_program,
     with_constants,
+    written_files,
 )
 from outlast.plugins._deployment.facts.model import PermissionFact, WatchdogFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
@@ -25,7 +28,7 @@ from outlast.plugins._deployment.facts.sudo import sudo_problems
 from outlast.plugins._deployment.remote import ask, printable
 from outlast.plugins._deployment.settings import dig
 
-SCRIPT_DEPTH_MAX: Final = 3
+SCRIPT_DEPTH_MAX: Final = 4
 _USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _CHECK: Final = r"""
 why() {
@@ -48,6 +51,12 @@ check_ssh() {
   for key in $keys; do is_open_to "$key" 077 || return; done
   echo "ssh ignores $key, because $(why "$key")"
 }
+check_known() {
+  ! grep -qsiE '^\s*(StrictHostKeyChecking[ =]+(no|off|accept-new)|\w+KnownHostsFile|KnownHostsCommand)' \
+    "$HOME/.ssh/config" /etc/ssh/ssh_config /etc/ssh/ssh_config.d/* || return
+  [ -s "$HOME/.ssh/known_hosts" ] || [ -s /etc/ssh/ssh_known_hosts ] || echo "$HOME/.ssh/known_hosts lists no host"
+}
+check_remote() { [ ! -e "$1" ] || check_run "$1"; }
 check_archive() { [ -d "$1" ] && [ -w "$1" ] || why "$1"; }
 check_stanza() {
   for file in /etc/pgbackrest/pgbackrest.conf /etc/pgbackrest.conf; do [ ! -e "$file" ] || break; done
@@ -82,7 +91,7 @@ service_path=$1; shift
 for question; do
   target=${question#*:}
   record problem "$question"; "check_${question%%:*}" "$target" | sed q
-  case $question in run:*|secure:*|script:*)
+  case $question in run:*|remote:*|secure:*|script:*)
     path=$(PATH=$service_path; command -v "$target" || echo "$target")
     case $path in /bin/*|/sbin/*|/usr/bin/*|/usr/sbin/*|/usr/lib/*|/usr/pgsql-*) ;;
     /*) [ "$(head -c 2 "$path")" != '#!' ] || { record script "$target"; head -c 262144 "$path"; };; esac;;
@@ -98,11 +107,11 @@ ls -l "/proc/$2/fd" | grep -qF -e "-> $1" -e '-> /dev/watchdog' && record fact a
 done
 """
 _USES: Final[Mapping[str, Any]] = {
-    **dict.fromkeys(("run", "secure"), "run"),
+    **dict.fromkeys(("run", "remote", "secure"), "run"),
     **dict.fromkeys(("read", "key", "script"), "read"),
     **dict.fromkeys(("write", "data"), "write"),
     **dict.fromkeys(("archive", "stanza"), "archive"),
-    "ssh": "ssh",
+    **dict.fromkeys(("ssh", "known"), "ssh"),
     "certificate": "certificate",
 }
 _KEY_FILE: Final = re.compile(
@@ -147,6 +156,7 @@ async def observe_permissions(
                     sudo_calls.setdefault(call, needed_by)
                 else:
                     questions += _about_call(call, needed_by, run, is_in_script=depth > 0)
+                    questions += _about_ssh(call, needed_by, service.scripts.get(needed_by, command))
         new = {
             (question.check, question.target): question
             for question in reversed(questions)
@@ -161,7 +171,11 @@ async def observe_permissions(
             for path, text in scripts.items()
             for line in command_lines(with_constants(text))
         ]
-        questions = []
+        questions = [
+            _Question("write", file, path) for path, text in scripts.items() for file in written_files(text)
+        ]
+    if any(check in ("ssh", "known") for check, _ in asked):
+        host.facts.unobserved.append("whether the other hosts accept its SSH key")
     for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
         fact = PermissionFact(program, service.fact.user, "sudo", _shown(call), sudo_calls[call], problem)
         if fact not in host.facts.permissions:
@@ -177,13 +191,28 @@ def _shown(call: ProgramCall) -> str:
 def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
     """A bare name in a script may be a function, or on a PATH that the script sets, so it is not checked."""
     is_path = call.program.startswith("/")
-    has_own_key = "-i" in call.arguments or any("$" in argument for argument in call.arguments[:1])
-    if posixpath.basename(call.program) in ("ssh", "scp") and not has_own_key:
-        yield _Question("ssh", "ssh", needed_by)
+    if posixpath.basename(call.program) == "repmgr":
+        files = (path for option, path in pairwise(call.arguments) if option in ("-f", "--config-file"))
+        yield from (_Question("read", path, needed_by) for path in files if re.fullmatch(r"/[\w./-]+", path))
     if is_path and call.is_wrapped:
         yield _Question("script", call.program, needed_by)
     elif is_path or not is_in_script:
         yield _Question(run if is_path and not is_in_script else "run", call.program, needed_by)
+
+
+def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Question]:
+    """code: the script or the command that makes the call."""
+    name = posixpath.basename(call.program)
+    if name not in ("ssh", "scp"):
+        return
+    has_own_key = "-i" in call.arguments or any("$" in argument for argument in call.arguments[:1])
+    if not has_own_key:
+        yield _Question("ssh", "ssh", needed_by)
+    if not re.search(r"(?i)StrictHostKeyChecking|KnownHostsFile|ssh-keyscan| -F ", code):
+        yield _Question("known", "ssh", needed_by)
+    # Another node's script calls the same program on this host.
+    if name == "ssh" and (program := remote_program(call)):
+        yield _Question("remote", program, needed_by)
 
 
 async def _ask(host: LiveHost, service: LiveService, questions: list[_Question]) -> dict[str, str]:

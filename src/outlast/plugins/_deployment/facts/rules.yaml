@@ -49,7 +49,7 @@ cannot-read:
   <<: *permission
   bars_promotion: false
   summary: "{program} on {host} cannot use {target} for {needed_by} as {user}: {problem}"
-  consequence: The service fails when it next loads that file, such as after a restart.
+  consequence: Whatever next needs that file fails, such as a restart or a command in a failover.
   correction: Let {user} read it. A private key must be closed to other users.
 cannot-write:
   <<: *permission
@@ -63,7 +63,7 @@ cannot-sudo:
 cannot-ssh:
   <<: *permission
   summary: "{program} on {host} cannot use ssh for {needed_by} as {user}: {problem}"
-  correction: Give {user} a key with the mode 0600 that the other hosts accept.
+  correction: Give {user} a key with the mode 0600 that the other hosts accept, and their host keys in known_hosts.
 cannot-archive:
   severity: error
   summary: "PostgreSQL on {host} cannot archive to {target} as {user}: {problem}"
@@ -115,12 +115,12 @@ login-refused:
   severity: error
   summary: "{host} cannot log in to {other} as {role} for {purpose}: {error}"
   consequence: Open connections hide this. After a failover, {host} cannot work with {other}.
-  correction: Correct the password, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
+  correction: Correct the password on {host}, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
 rewind-refused:
   severity: warning
   summary: "{host} cannot log in to {other} as {role} for pg_rewind: {error}"
   consequence: As a former primary, {host} cannot be rewound to follow {other}.
-  correction: Correct the password, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
+  correction: Correct the password on {host}, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
 dcs-members-down:
   severity: error
   summary: etcd on {host} reaches only {reachable} of its {members} voting members
@@ -168,6 +168,17 @@ standby-name-twice:
   summary: Several replication connections to the primary {host} have the synchronous name {name}
   consequence: Either one can confirm a commit, so the standby that is promoted may lack it.
   correction: Find them in pg_stat_replication, and give each its own application_name.
+alone-in-location:
+  severity: error
+  summary: The primary {host} is the only node that repmgr has registered in the location {location}
+  consequence: The standbys take its loss for a network split, and none is promoted.
+  correction: Give the nodes one location and register them again with --force, or add a witness in {location}.
+waits-for-no-sibling:
+  severity: error
+  bars_promotion: true
+  summary: "{host} runs with synchronous_standby_names = '{value}', which names none of the other standbys"
+  consequence: After a failover to {host}, commits wait for a standby that is not there.
+  correction: List the other nodes in that setting on {host}, and reload PostgreSQL.
 clients-refused: &hba
   severity: error
   summary: Unlike the primary's, pg_hba.conf on {host} refuses the users {users} from {source} to the databases {databases}

@@ -111,7 +111,7 @@ def _review(paths: Sequence[str]) -> FileReview:
         if not review.nodes:
             review.add("no-manager", FileSetting("", paths[0]))
         for host in stack.hosts if has_hosts(paths[0]) else ():
-            check_host(review, host)
+            check_host(review, host, is_collected=stack.observed is not None)
         compare_copies(review)
         review.found |= dict.fromkeys(review_facts(stack))
     return review

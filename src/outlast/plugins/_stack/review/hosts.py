@@ -18,7 +18,7 @@ _DIFFERENCES_MAX: Final = 20
 """Files that differ in more lines are not copies of each other."""
 
 
-def check_host(review: FileReview, host: StackHost) -> None:
+def check_host(review: FileReview, host: StackHost, *, is_collected: bool) -> None:
     """Check the scripts, interfaces and addresses that a host's files name."""
     scripts = [path for path, file in host.files.items() if file.origin and file.content.startswith(b"#!")]
     for file in (one for one in review.files if one.host == host.name):
@@ -36,7 +36,9 @@ def check_host(review: FileReview, host: StackHost) -> None:
         if host.address in re.split(r"[\s/]", at.text):
             review.add("virtual-address-taken", replace(at, value=host.address))
     for at in keepalived.find(r"^\s*interface\s+([\w.-]+)") + pgpool.find(r"_cmd.* (?:dev|-I) ([\w.-]+)"):
-        if host.device not in ("eth0", at.text):  # eth0 is also the name of one that is not stated
+        # eth0 is also the name of an interface that is not stated.
+        is_known = host.device != "eth0" or (is_collected and len(host.addresses) == 1)
+        if is_known and host.device != at.text:
             review.add("other-interface", at, device=host.device)
     virtual = {one.text for one in keepalived.find(r"\d+(?:\.\d+){3}")} - {
         str(one.ip) for one in host.addresses

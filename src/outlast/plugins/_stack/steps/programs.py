@@ -87,6 +87,10 @@ def _command(edits: Sequence[FileEdit]) -> list[str]:
             f"sleep {_SETTLE_S}",
             f"systemctl is-active {unit}",
         ]
+        if (
+            owner.program == "repmgrd"
+        ):  # Debian's script leaves a daemon running whose pid file it does not know
+            lines.append(f'[ "$(ps -o etimes= -C repmgrd | sort -n | tail -1)" -le {WAIT_S + _SETTLE_S} ]')
     else:
         lines.append(f"systemctl show -p LoadState {unit} | grep -qx LoadState=loaded")
     return lines

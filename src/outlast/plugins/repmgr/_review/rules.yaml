@@ -3,7 +3,7 @@ rollouts:
   repmgr priority: &register Then register the node again with --force, and restart repmgrd.
   repmgr location: *register
   repmgr conninfo: *register
-  repmgr: Then restart repmgrd.
+  repmgr: Then restart repmgrd, and check that its process is new.
 rules:
   repmgr-failover-value:
     severity: error
