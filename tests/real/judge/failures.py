@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from judge.cluster import FIRST
+from judge.cluster import FIRST, STANDBYS
 from judge.repmgr import REPMGR, rejoin_command
 
 START_S = 4
 OUTAGE_LIMIT_S = 60
 RECOVERY_S = 70
 """How long a cluster may take to recover after the last step."""
-KEEP_ANNOUNCING = (
-    "sed -i -e /garp_master_refresh/d -e '/^vrrp_instance/a garp_master_refresh 2' /etc/keepalived/keepalived.conf; "
-    "systemctl reload keepalived"
+ANNOUNCE_AGAIN = (
+    "sed -i -e /higher_prio_send_advert/d -e '/^vrrp_instance/a higher_prio_send_advert true' "
+    "/etc/keepalived/keepalived.conf; systemctl reload keepalived"
 )
 """Without this, the order of two VRRP adverts after a partition decides whether clients wait for their ARP entry to
 expire. No two runs share that timing."""
@@ -94,11 +94,11 @@ def _by_name(*failures: Failure) -> dict[str, Failure]:
 def patroni_failures(unit: str, away_s: float) -> dict[str, Failure]:
     """Return Patroni's failures. ``away_s`` must be long enough for the failover to reach the clients."""
     stop, start = (f"systemctl {verb} {unit}" for verb in ("stop", "start"))
-    announce = Step("command", 1, command=KEEP_ANNOUNCING)
+    announce = [Step("command", 1, host, command=ANNOUNCE_AGAIN) for host in STANDBYS]
     return _by_name(
         Failure("power-off", (Step("host_power_off", heal_s=away_s),), worst_timing=True),
         Failure(
-            "partition", (announce, Step("net_partition", heal_s=away_s)), pinned=True, worst_timing=True
+            "partition", (*announce, Step("net_partition", heal_s=away_s)), pinned=True, worst_timing=True
         ),
         Failure(
             "kill-manager",

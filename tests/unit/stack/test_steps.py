@@ -141,7 +141,7 @@ def test_a_proxy_checks_its_file_before_it_is_reloaded() -> None:
 
 @needs("keepalived")
 @pytest.mark.parametrize(
-    ("added", "is_kept"), [("garp_master_refresh 2", True), ("no_such_keyword 2", False)]
+    ("added", "is_kept"), [("higher_prio_send_advert true", True), ("no_such_keyword 2", False)]
 )
 def test_only_a_new_complaint_of_keepalived_undoes_an_edit(added: str, is_kept: bool) -> None:
     old = (
@@ -157,5 +157,5 @@ def test_only_a_new_complaint_of_keepalived_undoes_an_edit(added: str, is_kept: 
 def test_a_virtual_address_that_was_not_announced_is_fixed_in_keepalived():
     example = Path(__file__).parents[3] / "examples/patroni-keepalived"
     changes = changes_of(load_cluster(example), {f"{_REVIEW_KEY}.virtual-ip-not-announced": "corrected"})
-    assert [change.diff.count("+    garp_master_refresh 2\n") for change in changes] == [1, 1, 1]
+    assert [change.diff.count("+    higher_prio_send_advert true\n") for change in changes] == [1, 1, 1]
     assert any("systemctl reload keepalived" in step for change in changes for step in change.steps)

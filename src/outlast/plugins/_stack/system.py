@@ -68,7 +68,7 @@ _UNANNOUNCED = "virtual-ip-not-announced"
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
     "PostgreSQL's restart.",
-    _UNANNOUNCED: "The holder of the virtual address broadcasts ARP messages every 2 s.",
+    _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
 }
 """By the name that a rule of the review shares with a cause."""
 

@@ -30,7 +30,8 @@ _HAPROXY_WORDS: Final = (
     *("server", "default-server", "default_backend", "option", "httpchk", "http-check", "expect", "timeout"),
     *("connect", "client", "check", "inter", "fastinter", "on-marked-down", "shutdown-sessions"),
 )
-_GARP_REFRESH: Final = "{\n    garp_master_refresh 2"
+_ANNOUNCES: Final = r"\b(?:vrrp_)?(?:garp_master_refresh\s|higher_prio_send_advert(?!\s+(?:false|off|no)))"
+_ANNOUNCE_AGAIN: Final = "{\n    higher_prio_send_advert true"
 _KEEPALIVED_WORDS: Final = (
     *("interface", "virtual_router_id", "priority", "advert_int", "virtual_ipaddress", "track_script"),
     *("unicast_peer", "nopreempt"),
@@ -349,8 +350,8 @@ def _check_keepalived(review: FileReview) -> None:
         peers = [other for other in instances if set(addresses[other]) & set(addresses[one])]
         if len(peers) == 1 and review.of("keepalived")[1:]:
             review.add("keepalived-alone", one["virtual_ipaddress"])
-        if len(peers) > 1 and not file.find(r"\b(?:vrrp_)?garp_master_refresh\s"):
-            review.add("virtual-ip-not-announced", one.root, one.root.substitute(r"\{", _GARP_REFRESH))
+        if len(peers) > 1 and not file.find(_ANNOUNCES):
+            review.add("virtual-ip-not-announced", one.root, one.root.substitute(r"\{", _ANNOUNCE_AGAIN))
         review.expect_same("keepalived-router", [peer["virtual_router_id"] for peer in peers])
         for key, default in (("auth_pass", ""), ("advert_int", "1")):
             is_v2 = not re.search(r"version\s+3|vrrp_strict", file.text)

@@ -611,9 +611,9 @@ rules:
     when: {advert_int: *slow}
   virtual-ip-not-announced:
     severity: note
-    summary: garp_master_refresh is not set, so the virtual address is announced only when it moves
+    summary: higher_prio_send_advert is not set, so the virtual address may not be announced again after a partition
     consequence: After a brief partition between the hosts, clients can keep sending to a host that has given it up.
-    correction: Set garp_master_refresh 2.
+    correction: Set higher_prio_send_advert true.
   keepalived-peer:
     severity: warning
     summary: unicast_peer lacks {host}

@@ -139,8 +139,8 @@ rules:
     quote:
       - {log: keepalived, match: 'Entering (MASTER|BACKUP) STATE'}
     remedy:
-      - text: In keepalived's vrrp_instance, set garp_master_refresh 2.
-        risk: The holder of the address broadcasts ARP messages every 2 s.
+      - text: In keepalived's vrrp_instance, set higher_prio_send_advert true on every host.
+        risk: none
 
   - id: pooler-kept-sessions
     explains: [outage]
