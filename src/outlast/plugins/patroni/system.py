@@ -131,8 +131,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return defaults
 
     def _loop_query(self, spec: ClusterSpec) -> str:
+        # Older releases answer health checks on the loop's own connection. Those queries are not a round of the loop.
         return (
-            "SELECT max(query_start) FROM pg_stat_activity WHERE application_name ~ '^Patroni( heartbeat)?$'"
+            "SELECT max(CASE WHEN application_name = 'Patroni' AND query ~ 'pg_postmaster_start_time' "
+            "THEN 'epoch' ELSE query_start END) "
+            "FROM pg_stat_activity WHERE application_name ~ '^Patroni( heartbeat)?$'"
         )
 
     def illegal(self, spec: ClusterSpec) -> str | None:

@@ -30,7 +30,10 @@ _HAPROXY_WORDS: Final = (
     *("server", "default-server", "default_backend", "option", "httpchk", "http-check", "expect", "timeout"),
     *("connect", "client", "check", "inter", "fastinter", "on-marked-down", "shutdown-sessions"),
 )
-_ANNOUNCES: Final = r"\b(?:vrrp_)?(?:garp_master_refresh\s|higher_prio_send_advert(?!\s+(?:false|off|no)))"
+_ANNOUNCES: Final = (
+    r"\bvrrp_strict|\b(?:vrrp_)?(?:garp_master_refresh\s|higher_prio_send_advert(?!\s+(?:false|off|no)))"
+)
+"""vrrp_strict forbids the correction."""
 _ANNOUNCE_AGAIN: Final = "{\n    higher_prio_send_advert true"
 _KEEPALIVED_WORDS: Final = (
     *("interface", "virtual_router_id", "priority", "advert_int", "virtual_ipaddress", "track_script"),

@@ -48,6 +48,8 @@ _MOVE: Final = "SELECT txid_current()"
 # The commit of _MOVE is flushed by the WAL writer, which stops flushing when the clock steps back. This
 # statement also writes a WAL message, so that its backend flushes the commit itself.
 _FLUSH: Final = f"{_MOVE} FROM pg_logical_emit_message(true, 'outlast', '')"
+_WATCH_EVERY_S: Final = 0.05
+"""Short, because another query may replace the watched one within a fraction of a second."""
 
 
 class ProbedServers(ABC):
@@ -112,15 +114,16 @@ class ProbedServers(ABC):
         return "; ".join(filter(None, troubles))
 
     async def _next_change(self, node: str, query: str, timeout_s: float) -> bool:
-        """Wait until a query's one value changes. Return False if it is NULL, cannot be read or stays the same."""
+        """Wait until a query's one value grows. Return False if it is NULL, cannot be read or does not grow."""
         with contextlib.suppress(psycopg.Error, OSError):
             async with asyncio.timeout(timeout_s), contextlib.AsyncExitStack() as stack:
                 connection = await self.connect(node)
                 stack.push_async_callback(connection.close)
-                first = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
-                while first != [(None,)]:
-                    await asyncio.sleep(RECONNECT_S)
-                    if await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S)) != first:
+                ((first,),) = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
+                while first is not None:
+                    await asyncio.sleep(_WATCH_EVERY_S)
+                    ((value,),) = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
+                    if value is not None and value > first:
                         return True
         return False
 
