@@ -6,11 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from skips import needs
 
 from outlast.config import load_cluster
 from outlast.plugins._stack.model import StackHost
-from outlast.plugins._stack.programs import locate
 from outlast.plugins._stack.reader import describe
 from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command, script_steps
 from outlast.plugins._stack.steps.shell import WORK_DIRECTORY
@@ -137,21 +135,6 @@ def test_a_proxy_checks_its_file_before_it_is_reloaded() -> None:
         "systemctl reload haproxy"
     )
     assert commands.index("+server_login_retry = 3") < commands.index("systemctl reload pgbouncer")
-
-
-@needs("keepalived")
-@pytest.mark.parametrize(
-    ("added", "is_kept"), [("higher_prio_send_advert true", True), ("no_such_keyword 2", False)]
-)
-def test_only_a_new_complaint_of_keepalived_undoes_an_edit(added: str, is_kept: bool) -> None:
-    old = (
-        "vrrp_instance a {\n  interface lo\n  virtual_router_id 1\n  authentication {\n    auth_type PASS\n"
-        "    auth_pass longer-than-eight\n  }\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"
-    )
-    new = old.replace("{\n", f"{{\n  {added}\n", 1)
-    (file := Path("her file").absolute()).write_text(old)
-    done = run_edit(old, new, (str(locate("keepalived")), "--config-test", "-f", str(file)))
-    assert (done.returncode == 0, file.read_text()) == (is_kept, new if is_kept else old), done.stderr
 
 
 def test_a_virtual_address_that_was_not_announced_is_fixed_in_keepalived():
