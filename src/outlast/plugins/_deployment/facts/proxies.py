@@ -119,13 +119,13 @@ async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
     console = f"{psql(host, login, is_sql=False)} --csv -P tuples_only=off"
     arguments = [settings.get("pgbouncer.logfile", "/dev/null")]
     records = await pgbouncer.ask(subject, _PGBOUNCER.format(console=console), arguments)
-    found = records["fact"] if records else {}
-    if _is_paused(found.get("state", ""), found.get("log", "")):
+    answers = records["fact"] if records else {}
+    if _is_paused(answers.get("state", ""), answers.get("log", "")):
         host.facts.disabled_routes.append(DisabledRoute("pgbouncer", "*", "paused"))
     has_other_files = re.search(r"(?m)^\s*%include", pgbouncer.text)
-    if not has_other_files and (changed := _changed_limits(_rows(found.get("config", "")), settings)):
+    if not has_other_files and (changed := _changed_limits(_rows(answers.get("config", "")), settings)):
         host.facts.changed_at_runtime["PgBouncer"] = changed
-    if not (rows := _rows(found.get("table", ""))):
+    if not (rows := _rows(answers.get("table", ""))):
         host.facts.unobserved.append(subject)
     host.facts.disabled_routes += [
         DisabledRoute("pgbouncer", printable(row.get("name", "")), state)
