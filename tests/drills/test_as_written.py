@@ -58,7 +58,8 @@ def test_each_host_runs_its_own_version_of_patroni(tmp_path, monkeypatch):
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
     monkeypatch.setenv("OUTLAST_FETCH", "yes")
     stack = shutil.copytree(EXAMPLE, tmp_path / "prod")
-    (stack / "versions.txt").write_text("db1 patroni: patroni 2.1.7\ndb2 patroni: patroni 3.0.2\n")
+    # The former primary must not run Patroni 2, which never rewinds from a leader that runs Patroni 4.
+    (stack / "versions.txt").write_text("db1 patroni: patroni 3.0.2\ndb2 patroni: patroni 2.1.7\n")
     with (stack / "db3/etc/systemd/system/patroni.service").open("a") as unit:
         unit.write("[Service]\nType=notify\n")
     done = power_off(tmp_path, stack)
