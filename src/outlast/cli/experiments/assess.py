@@ -195,7 +195,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     async with where as executor_for:
         assessor = Assessor(request, progress)
         for warning in subject.warnings:
-            warn(warning)  # warn early, so that the user can fix the input before spending ten minutes
+            warn(warning)  # warn early, so that the user can fix the input before the labs start
         warn_of_differences([subject.spec])
         for line in assumptions(subject.spec):
             progress(line)

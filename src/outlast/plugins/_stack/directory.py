@@ -59,7 +59,7 @@ def read_directory(path: str) -> Stack:
                 raise ConfigError(
                     f"the host {name} was collected, but its directory is missing",
                     file=facts.origin,
-                    hint=f"collect again, or delete the line of {name} in hosts to test without it",
+                    hint="restore the directory, or collect again",
                 )
             lab = "neither the lab nor the review uses its facts"
             stack.differ(facts.origin, f"{name} is not one of the hosts", lab, decisive=False)

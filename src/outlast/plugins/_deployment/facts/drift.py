@@ -1,4 +1,4 @@
-"""Compares each node and proxy with the primary. What only a standby has wrong shows no earlier than the failover."""
+"""Compares each node and proxy with the primary. A standby's mistakes stay hidden until it is promoted."""
 
 from __future__ import annotations
 

@@ -51,7 +51,7 @@ check_ssh() {
   for key in $keys; do is_open_to "$key" 077 || return; done
   echo "ssh ignores $key, because $(why "$key")"
 }
-check_known() {
+check_known_hosts() {
   ! grep -qsiE '^\s*(StrictHostKeyChecking[ =]+(no|off|accept-new)|\w+KnownHostsFile|KnownHostsCommand)' \
     "$HOME/.ssh/config" /etc/ssh/ssh_config /etc/ssh/ssh_config.d/* || return
   [ -s "$HOME/.ssh/known_hosts" ] || [ -s /etc/ssh/ssh_known_hosts ] || echo "$HOME/.ssh/known_hosts lists no host"
@@ -111,7 +111,7 @@ _USES: Final[Mapping[str, Any]] = {
     **dict.fromkeys(("read", "key", "script"), "read"),
     **dict.fromkeys(("write", "data"), "write"),
     **dict.fromkeys(("archive", "stanza"), "archive"),
-    **dict.fromkeys(("ssh", "known"), "ssh"),
+    **dict.fromkeys(("ssh", "known_hosts"), "ssh"),
     "certificate": "certificate",
 }
 _KEY_FILE: Final = re.compile(
@@ -174,7 +174,7 @@ async def observe_permissions(
         questions = [
             _Question("write", file, path) for path, text in scripts.items() for file in written_files(text)
         ]
-    if any(check in ("ssh", "known") for check, _ in asked):
+    if any(check in ("ssh", "known_hosts") for check, _ in asked):
         host.facts.unobserved.append("whether the other hosts accept its SSH key")
     for call, problem in (await sudo_problems(host, service, list(sudo_calls))).items():
         fact = PermissionFact(program, service.fact.user, "sudo", _shown(call), sudo_calls[call], problem)
@@ -209,7 +209,7 @@ def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Questi
     if not has_own_key:
         yield _Question("ssh", "ssh", needed_by)
     if not re.search(r"(?i)StrictHostKeyChecking|KnownHostsFile|ssh-keyscan| -F ", code):
-        yield _Question("known", "ssh", needed_by)
+        yield _Question("known_hosts", "ssh", needed_by)
     # Another node's script calls the same program on this host.
     if name == "ssh" and (program := remote_program(call)):
         yield _Question("remote", program, needed_by)

@@ -145,7 +145,7 @@ def _changed_limits(rows: list[dict[str, str]], settings: Mapping[str, str]) -> 
     changed = []
     for row in rows:
         if (name := row.get("key", "")) in _POOLER_LIMITS:
-            with suppress(ValueError):  # before 1.15, there is no column for the default
+            with suppress(ValueError):  # PgBouncer before 1.15 does not report defaults
                 if float(row.get("value", "")) != float(
                     settings.get(f"pgbouncer.{name}") or row.get("default", "")
                 ):

@@ -44,9 +44,9 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
             text += ", and reload it. Open sessions may keep the old settings"
         text += "."
         if any(
-            is_unit_file(service) and not service.path.startswith("/etc/")
+            is_unit_file(edit) and not edit.path.startswith("/etc/")
             for own in by_host.values()
-            for service in own
+            for edit in own
         ):
             text += " An upgrade of its package can undo the edit of its unit."
         commands = {host: _command(own) for host, own in by_host.items()}
@@ -87,9 +87,8 @@ def _command(edits: Sequence[FileEdit]) -> list[str]:
             f"sleep {_SETTLE_S}",
             f"systemctl is-active {unit}",
         ]
-        if (
-            owner.program == "repmgrd"
-        ):  # Debian's script leaves a daemon running whose pid file it does not know
+        if owner.program == "repmgrd":
+            # Debian's init script may report a restart and leave the old daemon running, so check the process's age.
             lines.append(f'[ "$(ps -o etimes= -C repmgrd | sort -n | tail -1)" -le {WAIT_S + _SETTLE_S} ]')
     else:
         lines.append(f"systemctl show -p LoadState {unit} | grep -qx LoadState=loaded")
