@@ -15,6 +15,7 @@ from outlast.plugins._deployment.facts.model import (
     ServerFact,
 )
 from outlast.plugins._deployment.facts.problem import FactProblem
+from outlast.plugins.postgres.servers._standby_names import standby_names
 
 
 def problems_of(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
@@ -46,8 +47,7 @@ def _nodes_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> list[Observe
 
 def _standby_names(setting: str) -> set[str]:
     """Return the names in a value of synchronous_standby_names, in lower case."""
-    listed = re.sub(r"(?i)^\s*(?:any|first)?\s*\d+\s*\(", "", setting)
-    return {(quoted or plain).lower() for quoted, plain in re.findall(r'"([^"]+)"|([^\s,()"]+)', listed)}
+    return {name.lower() for name in standby_names(setting).names}
 
 
 def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -> Iterator[FactProblem]:
