@@ -94,6 +94,7 @@ class AssessedFinding:
         no_remedy: Why ``remedy`` is None.
         other_failures: The titles of other failure scenarios with the same kind of finding and the same
             remedy.
+        outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
     """
 
     kind: FindingKind
@@ -118,6 +119,7 @@ class AssessedFinding:
     other_failures: tuple[str, ...] = ()
     remaining_risk: bool = False
     accepted_by_name: bool = False
+    outage_ended: bool = True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

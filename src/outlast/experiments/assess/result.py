@@ -98,6 +98,7 @@ def _confirmed(
         lost_window_s=worst.lost_window_s,
         two_writers_s=worst.two_writers_s,
         outage_s=worst.outage_s,
+        outage_ended=worst.outage_ended,
         accepted=lead.is_accepted,
         remaining_risk=lead._is_risk,
         accepted_by_name=lead._is_accepted_by_name,

@@ -63,6 +63,14 @@ def is_intended_wait(finding: AssessedFinding) -> bool:
     return finding.by_design and finding.kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
 
 
+def _title(finding: AssessedFinding) -> str:
+    if is_intended_wait(finding):
+        return "Writes wait for a standby"
+    if finding.kind is FindingKind.SLOW_RECOVERY and not finding.outage_ended:
+        return "No recovery within the limit"
+    return _TITLES[finding.kind]
+
+
 def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
     """Return failing findings, then accepted ones, then suspected ones; in each group the most severe first."""
     kinds = list(FindingKind)
@@ -85,7 +93,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
             FindingEntry(
                 number=number,
                 finding=finding,
-                title="Writes wait for a standby" if is_intended_wait(finding) else _TITLES[finding.kind],
+                title=_title(finding),
                 status=_status(finding),
                 marks=tuple(mark for mark, applies in marks.items() if applies),
                 fails=fails(finding),

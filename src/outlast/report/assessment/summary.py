@@ -139,6 +139,8 @@ def _all_that_happened(findings: Iterable[AssessedFinding]) -> str:
 def _what_happened(finding: AssessedFinding) -> str:
     if is_intended_wait(finding):
         return "stopped writes until a repair, by design"
+    if finding.kind is FindingKind.SLOW_RECOVERY and not finding.outage_ended:
+        return "did not recover within the limit"
     return _WHAT_HAPPENED[finding.kind]
 
 

@@ -159,6 +159,38 @@ def check_lone_addresses(deployment: Deployment) -> Iterator[Problem]:
 
 
 @ReviewRule(
+    name="keepalived-address-missing",
+    title="A host takes over only some addresses of an instance",
+    severity="error",
+    summary="This instance lacks {address}, which it has in {other}",
+    consequence="No host has {address} while this one is the master.",
+    correction="List the same addresses on all hosts.",
+    source="keepalived.conf(5), virtual_ipaddress",
+    example=RuleExample(
+        cluster="by host",
+        files="db1/etc/keepalived/keepalived.conf",
+        bad="        192.0.2.100/24\n        192.0.2.101/24",
+        good="        192.0.2.100/24",
+    ),
+    compares_files=True,
+)
+def check_missing_addresses(deployment: Deployment) -> Iterator[Problem]:
+    """An address that another instance of the host has is not missing."""
+    for instance, peers in deployment.vrrp_peers.items():
+        own = {address for other in instance.keepalived.instances for address in other.addresses}
+        missing = {
+            address: at
+            for peer in peers
+            for at, address in zip(peer.virtual_addresses, peer.addresses, strict=True)
+            if address not in own
+        }
+        for address, at in missing.items():
+            is_certain = instance.keepalived.global_settings.root.is_certain
+            words = {"address": address, "other": at.file}
+            yield Problem(instance.virtual_addresses[0], words, is_certain=is_certain)
+
+
+@ReviewRule(
     name="keepalived-peer",
     title="A host is missing from unicast_peer",
     severity="warning",

@@ -116,7 +116,8 @@ def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
             fix = _server_like(*_listed_nodes(backend, haproxy, deployment).popitem(), node, deployment)
             if any(server.name == node.name for server in backend.servers):
                 fix = None  # HAProxy rejects a second server of that name
-            is_certain = is_main(backend, haproxy) and not _strays(backend, haproxy, deployment)
+            is_used = is_main(backend, haproxy) or (backend.selects_primary and bool(backend.ports))
+            is_certain = is_used and not _strays(backend, haproxy, deployment)
             words = {"backend": backend.name, "node": node.name, "host": node.host}
             yield Problem(setting_at(backend.section.at), words, fix, is_certain)
 

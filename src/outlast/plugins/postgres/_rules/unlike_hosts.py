@@ -1,19 +1,22 @@
-"""Rules that compare the PgBouncers of the database hosts. A lab tests most things only on its first primary."""
+"""Rules that compare the database hosts. A lab's clients cannot show what only other clients would miss."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import permutations
+from itertools import permutations, product
 from typing import Final
 
+from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule
 from outlast.plugins._deployment.formats.pgbouncer import secret_form
 from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.model.admission import parse_hba, refusal
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 _DROP_IN: Final = "etc/systemd/system/pgbouncer.service.d/restart.conf"
 _RESTARTS: Final = "[Service]\nRestart=on-failure"
+_ANY_ADDRESS: Final = "203.0.113.1"
 
 
 def _local_poolers(deployment: Deployment) -> list[PgbouncerConfig]:
@@ -71,7 +74,7 @@ def check_restarts(deployment: Deployment) -> Iterator[Problem]:
 @ReviewRule(
     name="pgbouncer-entries-differ",
     title="The database hosts' PgBouncers admit different clients",
-    severity="warning",
+    severity="error",
     summary="This file {problem} {entry}, unlike that of {other}",
     consequence="Clients that rely on that entry are refused on one of these hosts, once it is the primary.",
     correction="Give every host the same databases and users.",
@@ -108,3 +111,55 @@ def _differences(pooler: PgbouncerConfig, other: PgbouncerConfig) -> Iterator[tu
             yield at, "lacks", f"the user {user}"
         elif own is not None and own != secret and secret_form(own) == secret_form(secret) != "SCRAM-":
             yield at, "has another password for", f"the user {user}"
+
+
+@ReviewRule(
+    name="hba-clients-differ",
+    title="The nodes admit different clients",
+    severity="error",
+    summary="{node} refuses clients that {other} admits at {line}",
+    consequence="Those clients cannot connect while {node} is the primary.",
+    correction="Give every node that rule, or remove it if no client needs it.",
+    source='PostgreSQL\'s manual, "The pg_hba.conf File": replication does not copy that file',
+    example=RuleExample(
+        cluster="by host",
+        files="db1/etc/patroni/patroni.yml",
+        bad="    - host all all 192.0.2.0/24 scram-sha-256\n    - host shop billing 198.51.100.0/24 scram-sha-256",
+        good="    - host all all 192.0.2.0/24 scram-sha-256",
+    ),
+    compares_files=True,
+)
+def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
+    """Each node is reported once. The rules for the nodes' own connections are left to other checks."""
+    problems: dict[str, Problem] = {}
+    nodes = [node for node in deployment.nodes if node.may_lead and node.host]
+    for node, other in permutations(nodes, 2):
+        for at, rule in parse_hba(other.hba, other.version).rules:
+            if at.key.startswith("bootstrap."):  # the other nodes copy the file from the first
+                continue
+            for login, host in _sample_clients(rule, deployment):
+                refused = refusal(node, login, host, deployment.addresses)
+                if refused and not refusal(other, login, host, deployment.addresses):
+                    words = {"node": node.name, "other": other.name, "line": f"{at.file}:{at.line}"}
+                    problems.setdefault(node.host, Problem(refused[0], words))
+    yield from problems.values()
+
+
+def _sample_clients(rule: HbaRule, deployment: Deployment) -> Iterator[tuple[tuple[str, str], str]]:
+    """Yield logins that a rule admits, each with an address that is not a node's. "" stands for any name."""
+    if rule.method == "reject" or rule.is_local:
+        return
+    if isinstance(rule.address, str):
+        addresses = [_ANY_ADDRESS if rule.address == "all" else rule.address]
+    else:
+        addresses = [str(rule.address[0]), str(rule.address[-1])]
+    nodes = {node.host for node in deployment.nodes}
+    hosts = [host for host in map(deployment.addresses.machine, addresses) if host and host not in nodes]
+    databases = [_plain_name(name) for name in rule.databases if name != REPLICATION]
+    users = [_plain_name(name) for name in rule.users]
+    yield from product(product(databases, users), hosts)
+
+
+def _plain_name(name: str) -> str:
+    """Return a database or role of a rule, or "" for a keyword, a group, a file or a pattern."""
+    return "" if name.startswith(("same", "+", "@", "/")) or name == "all" else name.strip('"')
