@@ -251,6 +251,15 @@ def test_a_listener_for_one_node_need_not_list_the_others(tmp_path, numbers):
     assert findings(write(tmp_path, TRACKING + "".join(listeners))) == []
 
 
+def test_a_second_port_for_writes_must_list_every_node(tmp_path):
+    batch = (
+        "listen batch\n  bind :5002\n  option httpchk GET /primary\n  http-check expect status 200\n"
+        "  server db1 10.0.0.1:5432 check port 8008 inter 1s on-marked-down shutdown-sessions\n"
+    )
+    found = {(rule, severity) for rule, _, severity in findings(write(tmp_path, TRACKING + batch))}
+    assert found == {("haproxy-missing-server", "error")}
+
+
 def test_listeners_for_one_node_do_not_hide_a_server_that_the_writes_lack(tmp_path):
     listeners = [f"listen maint_db{n}\n  bind :600{n}\n  server db{n} 10.0.0.{n}:5432 check\n" for n in "123"]
     text = TRACKING.replace("  server db3 10.0.0.3:5432 track checks/db3\n", "") + "".join(listeners)

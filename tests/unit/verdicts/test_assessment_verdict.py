@@ -132,6 +132,7 @@ def test_an_rto_is_reported_as_missed_only_if_it_was_waited_for(rto_s, meets_rto
     stuck = case(run(SLOW, outage_s=1203, outage_ended=False), rto_s=rto_s)
     (row,), (finding,) = result.tested_of([stuck]), result.findings_of([stuck], 1)
     assert (verdict(stuck), row.meets_rto) == ("fail", meets_rto)
+    assert not finding.outage_ended
     assert ("did not wait" in row.note) is ("did not wait" in finding.cause) is (meets_rto is None)
 
 
