@@ -53,7 +53,7 @@ class KeptProcess:
         self.drills.append(words[1])
         self.has_lab = True
         self.has_other_primary |= words[1] == "failover"
-        return SimpleNamespace(document={}, disturbed=False)
+        return SimpleNamespace(document={}, disturbed="--overloaded" in words)
 
     async def stop(self):
         self.has_lab = False
@@ -71,6 +71,15 @@ async def test_a_lab_that_has_failed_over_serves_only_drills_that_name_no_node(t
         await labs.run_sharing(["drill", name], "kind", needs_first_primary=name == "named")
     await labs.close()
     assert [process.drills for process in processes] == [["blip", "named", "failover", "blip"], ["named"]]
+
+
+async def test_fewer_labs_run_at_once_until_an_overloaded_drill_is_repeated(tmp_path, monkeypatch):
+    monkeypatch.setattr("outlast.experiments.campaigns._capacity.cores", lambda: 4)
+    labs, cores = LocalLabs(SimpleNamespace(fork=KeptProcess), None, tmp_path), []
+    for words in (["first", "--overloaded"], ["second"], ["first"]):
+        await labs.run(["drill", *words])
+        cores.append(labs._cores)
+    assert cores == [2.8, 2.8, 4]
 
 
 class UsedLabs(LocalLabs):

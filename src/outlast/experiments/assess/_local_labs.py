@@ -51,7 +51,7 @@ RESTART_S: Final = 4.0
 RECOVERY_S: Final = 10.0
 """After a fault is healed, a node is busy for about this long. A cluster that takes longer is mostly waiting."""
 LABS_PER_CORE: Final = 3
-"""A lab of three nodes takes up to 0.9 GB, so this keeps two cores within 6 GB."""
+"""A lab of three nodes takes about 1 GB."""
 BACK_OFF: Final = 0.7
 SPARE_S: Final = 15.0
 """How long a lab that is handed on waits for another drill."""
@@ -101,6 +101,7 @@ class LocalLabs:
         self._load = _capacity.LoadMeter(WINDOW_S)
         self._runs: dict[Path, _Started] = {}
         self._cpu_bound: set[str] = set()
+        self._spoilt: set[str] = set()
         self._has_started = False
         self._spares: list[_SpareLab] = []
         self._copies: dict[Hashable, IO[bytes]] = {}
@@ -193,7 +194,7 @@ class LocalLabs:
         task.add_done_callback(self._stopping.discard)
 
     async def _run_in(self, process: ForkedProcess, words: Sequence[str], copy: IO[bytes] | None) -> RunEnd:
-        """After a run that overload has spoilt, fewer run at once."""
+        """After a run that overload has spoilt, fewer run at once until its drill has been repeated."""
         cores = self._cores
         self._runs[process.folder] = _Started(words, time.monotonic())
         try:
@@ -204,6 +205,11 @@ class LocalLabs:
             self._has_started = True
         if words[0] == "drill" and end.disturbed and self._has_started:
             self._cores = min(self._cores, cores * BACK_OFF)
+            self._spoilt.add(words[1])
+        elif words[0] == "drill":
+            self._spoilt.discard(words[1])
+            if not self._spoilt:
+                self._cores = _capacity.cores()
         return end
 
 
