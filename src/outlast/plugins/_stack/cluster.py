@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import psycopg
+from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.clusters.lookup import write_spec
@@ -60,6 +61,13 @@ from outlast.workloads.config import CLIENT_HOST
 
 PROBE_S: Final = 2.0
 COMMAND_S: Final = 90.0
+_ROLE_COMMIT: Final = sql.SQL("""
+SELECT split_part(setting, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS setting
+WHERE split_part(setting, '=', 1) = 'synchronous_commit'
+  AND setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = {user}))
+  AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = {database}))
+ORDER BY setrole = 0, setdatabase = 0 LIMIT 1
+""")
 
 
 class StackCluster(HostControl, FeaturedServers):
@@ -86,6 +94,12 @@ class StackCluster(HostControl, FeaturedServers):
         self._stated_dsn = self.facts["entry"]
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
+
+    async def _client_commit(self, connection: views.Connection) -> str:
+        """The user's scripts may have set it for the clients' role or database."""
+        query = _ROLE_COMMIT.format(user=self.spec.user, database=self.spec.database).as_string(connection)
+        rows = await views.fetch_within(connection, query, PROBE_S)
+        return str(rows[0][0]) if rows else ""
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0

@@ -7,7 +7,7 @@ from typing import Final
 
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import STORES, services_of
+from outlast.plugins._deployment.services import STORES, running, services_of
 from outlast.plugins._stack.client_path import PathService, services_on_path
 from outlast.plugins._stack.unit_fixes import is_container, restart_remedy, slow_to_restart
 from outlast.sdk import ClusterSpec, DrillSpec, FindingKind, ObservedSymptom, Remedy
@@ -28,6 +28,8 @@ def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) ->
     """Return what helps, or None if no service explains the finding."""
     if symptom.kind not in _UNAVAILABLE:
         return None
+    if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
+        return advice
     is_reboot = any(entry.fault == "host_shutdown" for entry in symptom.drill.timeline)
     if is_reboot or "not-started-at-boot" in symptom.causes:
         return _for_disabled_units(stack)
@@ -76,6 +78,22 @@ def _for_lone_proxy(spec: ClusterSpec, proxy: PathService) -> ServiceAdvice:
     if any(node.name == host for node in spec.nodes):
         text += " Until then, move it to a host without a database, so that a failover can help."
     return ServiceAdvice(text)
+
+
+def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
+    """systemd stops a unit together with one that it requires, but does not start it with that one."""
+    stopped = {entry.params.get("process") for entry in drill.timeline}
+    stores = {
+        service.unit.name for program in STORES if program in stopped for service in running(stack, program)
+    }
+    for patroni in running(stack, "patroni"):
+        for key in ("Requires", "BindsTo", "PartOf"):
+            if tied := sorted(stores.intersection(patroni.unit.related(key))):
+                return ServiceAdvice(
+                    f"Patroni was stopped together with {tied[0]}.service, and nothing started it again. Replace "
+                    f"{key}= in {patroni.unit.name}.service with Wants= and After=."
+                )
+    return None
 
 
 def _for_disabled_units(stack: Stack) -> ServiceAdvice | None:

@@ -160,7 +160,12 @@ class ServiceFailures:
         )
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield PgBouncer's other routes, a reboot that needs an operator, and the kill of repmgrd."""
+        """Yield a proxy that stays down, PgBouncer's other routes, a reboot by runbook, and the kill of repmgrd."""
+        if any(service.target == _ENTRY_HOST and service.program in PROXIES for service in self._services):
+            yield UntestedItem(
+                "A proxy that stays down on the host that clients connect to, as after a mistake in its file",
+                "a stop is brief, so nothing shows that the clients move; write a drill with a long service_stop",
+            )
         if routes := self._other_pooled_routes():
             yield UntestedItem(
                 f"PgBouncer's routes for {', '.join(routes)}",

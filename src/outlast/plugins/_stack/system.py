@@ -80,6 +80,10 @@ _CORRECTION_COSTS = {
     _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
 }
 """By the name that a rule of the review shares with a cause."""
+_ROLE_COMMIT_ADVICE = (
+    "The clients' role or database lowers synchronous_commit; psql's \\drds shows where. Reset it with ALTER ROLE or "
+    "ALTER DATABASE, and remove it from any script that sets it. Commits then wait for a standby."
+)
 
 
 class AsWrittenSystem(System[StackCluster]):
@@ -219,6 +223,8 @@ class AsWrittenSystem(System[StackCluster]):
             return [upgrade] if upgrade else []  # a setting would only seem to help
         if advice := service_advice(spec, stack, symptom):
             return advice.remedies
+        if _role_skips_standbys(spec, symptom):
+            return []
         proved = [_correction(rule) for rule in _CORRECTION_COSTS if rule in symptom.causes]
         remedies = remedies_on_any_node(spec, symptom)
         return (*proved, *(remedy for remedy in remedies if is_usable(remedy, stack)))
@@ -227,6 +233,8 @@ class AsWrittenSystem(System[StackCluster]):
         """Return the manager's advice, unless the run has found a cause, which comes with its own."""
         if advice := service_advice(spec, stack_of(spec), symptom):
             return advice.text
+        if _role_skips_standbys(spec, symptom):
+            return _ROLE_COMMIT_ADVICE
         is_general = symptom.causes and symptom.kind in (FindingKind.NO_REJOIN, FindingKind.NO_FAILOVER)
         return "" if is_general else manager_system(spec).advice(effective_spec(spec), symptom)
 
@@ -327,6 +335,13 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def _load_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
+
+
+def _role_skips_standbys(spec: ClusterSpec, symptom: ObservedSymptom) -> bool:
+    """Return whether commits did not wait for a standby although the servers' files say that they do."""
+    if "synchronous_commit-off" not in symptom.causes:
+        return False
+    return manager_system(spec).replication_mode(effective_spec(spec)).waits
 
 
 def _correction(rule: str) -> Remedy:

@@ -119,8 +119,8 @@ class RemedyCatalog:
             )
         if kind is FindingKind.NO_REJOIN:
             return (
-                "Rebuild the node from a base backup of the primary. Copy its data directory first, because it may "
-                "hold writes that no other node has."
+                "Check that the node's services are running, and read their logs. Rebuild it from a base backup only "
+                "if its data cannot be used, and copy that first: it may hold writes that no other node has."
             )
         if self.is_caused_by("clients-without-timeouts"):
             return "Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout."

@@ -86,7 +86,7 @@ class FeaturedServers(ProbedServers):
                     name,
                     connection,
                     cast("Cluster", self).spec,
-                    self.synchronous_commit,
+                    await self._client_commit(connection),
                     self._may_switch_wal,
                 )
             finally:

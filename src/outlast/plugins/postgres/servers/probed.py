@@ -93,6 +93,10 @@ class ProbedServers(ABC):
 
         return await probe((id(self), node), connect, ask, psycopg.Error)
 
+    async def _client_commit(self, connection: Connection) -> str:
+        """Return the clients' synchronous_commit, or "" if they get that of the servers' files."""
+        return self.synchronous_commit
+
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Sample a server over one connection until cancelled, and reconnect when that fails."""
         while True:
@@ -105,7 +109,7 @@ class ProbedServers(ABC):
             if self._prepares_probes:
                 connection.prepare_threshold = 1
             try:
-                await _sample(node, connection, sink, self.synchronous_commit)
+                await _sample(node, connection, sink, await self._client_commit(connection))
             except (psycopg.Error, OSError, TimeoutError):
                 sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
             finally:
