@@ -85,3 +85,19 @@ checks: {acked_lost: 0, outage_s: 35s}
 def test_pg_autoctl_is_restarted_until_the_monitor_has_booted():
     Path("drill.yaml").write_text(LATE_MONITOR)
     assert outlast("drill", "drill.yaml", "--json").json["verdict"] == "pass"
+
+
+def test_a_role_that_does_not_wait_for_standbys_is_the_cause_of_its_lost_writes():
+    run = "psql -c 'ALTER ROLE ALL SET synchronous_commit = local'"
+    for host in ("db1", "db2", "db3"):
+        script = Path("prod", host, "etc/patroni/roles.sh")
+        script.write_text(f"#!/bin/sh\nPGOPTIONS='-c synchronous_commit=local' {run} \"$1\"\n")
+        script.chmod(0o755)
+        config = script.with_name("patroni.yml")
+        hook = "bootstrap:\n  post_bootstrap: /etc/patroni/roles.sh\n"
+        synchronous = config.read_text().replace("  dcs:\n", "  dcs:\n    synchronous_mode: true\n")
+        config.write_text(synchronous.replace("bootstrap:\n", hook))
+    (lost,) = (
+        check for check in run_failure("primary-partition", 60)["checks"] if check["name"] == "lost_writes"
+    )
+    assert lost["evidence"][0]["details"]["cause"] == "synchronous_commit-off"

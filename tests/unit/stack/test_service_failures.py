@@ -150,6 +150,14 @@ def test_a_service_that_is_not_enabled_is_named_after_a_rolling_reboot():
     assert "systemctl enable keepalived on db2" in advice
 
 
+def test_a_patroni_that_stops_with_etcd_needs_another_unit_and_no_rebuild():
+    by_host()
+    write("db1/etc/systemd/system/patroni.service.d/etcd.conf", "[Unit]\nRequires=etcd.service\n")
+    remedies, advice = help_for(read(), "etcd-stop", FindingKind.NO_REJOIN)
+    assert not remedies
+    assert "Replace Requires= in patroni.service" in advice
+
+
 def test_the_host_of_a_lone_proxy_is_a_risk_that_does_not_wait_for_the_rto():
     write_cluster(Path("prod"), "patroni")
     spec = read()

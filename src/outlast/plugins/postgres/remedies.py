@@ -211,6 +211,8 @@ class RemedyCatalog:
         """Yield remedies that shorten the downtime: in the route if that was slow, or else in the manager."""
         if self.is_caused_by("client-login-refused", "replication-login-refused", "proxy-lacks-server"):
             return
+        if self.is_caused_by("no-eligible-standby"):
+            return  # no timeout makes a standby eligible
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
             yield from self.fences()  # clients stayed on the old primary, however fast the failover was
         yield from self.unblocked_replay()
