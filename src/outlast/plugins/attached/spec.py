@@ -58,6 +58,22 @@ GRANTS: Final[Mapping[str, str]] = {
 }
 """The actions that the user can allow on an attached cluster, besides ``faults=NAME``."""
 
+ALL_FAULTS: Final = "faults=all"
+"""Allows every offered fault and switchovers. It never implies ``shared=HOST``."""
+
+OTHER_WRITERS: Final = "other-writers"
+"""Allows an assessment although other clients write to the cluster."""
+
+PERMISSIONS: Final = f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}"
+"""Everything that ``--allow`` accepts, for messages."""
+
+_MEANINGS: Final = {
+    **GRANTS,
+    "faults": "Outlast injects this fault",
+    "shared": "faults may disrupt what this host does for another cluster",
+    OTHER_WRITERS: "the drills can lose the commits of other clients",
+}
+
 OFFERED_FAULTS: Final = (
     "backend_terminate",
     "host_frozen",
@@ -89,10 +105,13 @@ def _grants(value: object) -> tuple[str, ...]:
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
     for word in (word.strip() for entry in value for word in str(entry).split(",")):
-        continues = word not in GRANTS and "=" not in word and bool(grants) and grants[-1] not in GRANTS
-        grant = f"faults={word}" if continues else word
-        if grant not in GRANTS and not re.fullmatch(r"faults=[a-z_]+", grant):
-            raise ValueError(f"must be one of {', '.join(GRANTS)}, faults=NAME, got {kind_of(word)}")
+        if word in GRANTS or word == OTHER_WRITERS:
+            grants.append(word)
+            continue
+        continues = "=" not in word and bool(grants) and "=" in grants[-1]
+        grant = f"{grants[-1].partition('=')[0]}={word}" if continues else word
+        if not re.fullmatch(r"faults=[a-z_]+|shared=[\w-]+", grant):
+            raise ValueError(f"must be one of {PERMISSIONS}, got {kind_of(word)}")
         grants.append(grant)
     return tuple(dict.fromkeys(grants))
 
@@ -139,6 +158,12 @@ def _member(value: object) -> str:
         if 0 < int(port) < 65536:
             return f"{ipaddress.IPv4Address(address)}:{int(port)}"
     raise ValueError(f"must be an IPv4 address and a port, such as 10.0.0.5:2379, got {kind_of(value)}")
+
+
+def _unit(value: object) -> str:
+    if not isinstance(value, str) or not re.fullmatch(r"(\w[\w@.:-]*)?", value):
+        raise ValueError(f"must be the name of a systemd unit, such as patroni, got {kind_of(value)}")
+    return value
 
 
 def _pem_path(value: object) -> str:
@@ -243,12 +268,34 @@ class AttachedNode:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class AttachedHost:
+    """A machine of the cluster. A node's machine has the node's name.
+
+    Attributes:
+        via: How to run commands on it. See hosts/attached/transport.py.
+        address: The address at which the other machines reach it.
+        units: The systemd unit of each program that it runs, such as ``{patroni: patroni@15-main}``. The unit is
+            "" for a program that has none of its own, such as a PostgreSQL that Patroni starts.
+        virtual_addresses: The addresses that it may hold, and that move to another machine if it fails.
+        shared: The programs that also serve another cluster, or may do so, each with the reason.
+    """
+
+    name: Name
+    via: Annotated[str | tuple[str, ...], BeforeValidator(_via)] = ""
+    address: Address = ""
+    units: Mapping[Line, Annotated[str, PlainValidator(_unit)]] = Field(default_factory=dict)
+    virtual_addresses: tuple[Address, ...] = ()
+    shared: Mapping[Line, Line] = Field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedSpec:
     """The description of a user's own cluster. Invalid values raise pydantic.ValidationError.
 
     Attributes:
         monitor: The connection string of the manager's monitor.
         compose: The Docker Compose project that the cluster runs in, whose containers hold its passwords.
+        hosts: Every machine, including the nodes'. It is empty if the cluster was attached by a DSN or a URL.
         system_id: The PostgreSQL system identifier, which is pinned when the cluster is attached.
         scope: The manager's name for the cluster, pinned like ``system_id``.
         api_ca: With ``api_cert`` and ``api_key``, the certificate files for the manager's API. See
@@ -278,6 +325,7 @@ class AttachedSpec:
     monitor: Line = ""
     compose: Line = ""
     nodes: tuple[AttachedNode, ...]
+    hosts: tuple[AttachedHost, ...] = ()
     system_id: Line = ""
     scope: Line = ""
     api_ca: _PemPath = ""
@@ -311,9 +359,11 @@ class AttachedSpec:
     def __post_init__(self) -> None:
         if not self.nodes:
             raise problem("a cluster must have at least one node", "nodes")
-        for at, node in enumerate(self.nodes):
-            if any(node.name == other.name for other in self.nodes[:at]):
-                raise problem(f"duplicate node name {node.name!r}", "nodes", at, "name")
+        for kind, listed in (("node", self.nodes), ("host", self.hosts)):
+            names = [entry.name for entry in listed]
+            for at, name in enumerate(names):
+                if name in names[:at]:
+                    raise problem(f"duplicate {kind} name {name!r}", f"{kind}s", at, "name")
         for key in ("monitor", "clients"):
             if _SECRET.search(getattr(self, key)):
                 raise problem("must not contain a password", key, hint=NO_PASSWORD)
@@ -334,6 +384,14 @@ class AttachedSpec:
                 "this setting applies to a cluster manager's API, but no node has an api URL",
                 next(iter(self.tls.keys_given())),
             )
+        self._check_grants()
+
+    def _check_grants(self) -> None:
+        hosts = [host.name for host in self.hosts]
+        for name in self._granted("shared"):
+            if name not in hosts:
+                hint = f"its hosts: {', '.join(hosts)}" if hosts else None
+                raise problem(f"shared={name} names no host of this cluster", "allow", hint=hint)
         for name in self.faults:
             if name not in (*self.offered_faults, *self.hooks):
                 hint = f"available faults: {', '.join(self.offered_faults)}; any other fault requires a hook"
@@ -352,7 +410,11 @@ class AttachedSpec:
     @property
     def faults(self) -> tuple[str, ...]:
         """The names of the faults that are allowed."""
-        return tuple(grant.removeprefix("faults=") for grant in self.allow if grant not in GRANTS)
+        named = [name for name in self._granted("faults") if name != "all"]
+        return tuple(dict.fromkeys((*named, *(self.offered_faults if ALL_FAULTS in self.allow else ()))))
+
+    def _granted(self, kind: str) -> list[str]:
+        return [grant.removeprefix(f"{kind}=") for grant in self.allow if grant.startswith(f"{kind}=")]
 
     @property
     def attachment(self) -> SwitchoverAttachment | None:
@@ -385,6 +447,19 @@ class AttachedSpec:
         """Return one of its nodes. Raises KeyError."""
         return {node.name: node for node in self.nodes}[name]
 
+    def host(self, name: str) -> AttachedHost:
+        """Return a machine, even that of a node which ``hosts`` does not list. Raises KeyError."""
+        if listed := next((host for host in self.hosts if host.name == name), None):
+            return listed
+        node = self.node(name)
+        return AttachedHost(name=name, via=node.via, address=node.address)
+
+    def allows(self, act: str) -> bool:
+        """Return whether an action, such as ``switchover``, ``faults=NAME`` or ``shared=HOST``, is allowed."""
+        if act.startswith("faults=") and act.removeprefix("faults=") in self.faults:
+            return True
+        return act == "look" or act in self.allow or (act == "switchover" and ALL_FAULTS in self.allow)
+
     def require(self, act: str) -> None:
         """Raise UnavailableError unless an action is allowed."""
         if (refusal := self.refusal(act)) is not None:
@@ -395,16 +470,15 @@ class AttachedSpec:
 
         Read-only access (``look``) is always allowed.
         """
-        if act == "look" or act in self.allow:
+        if self.allows(act):
             return None
-        if act not in GRANTS and not act.startswith("faults="):
+        if (meaning := _MEANINGS.get(act.partition("=")[0])) is None:
             return UnavailableError(
                 f"{act or 'this command'} is not available for {self.name}, because it is an attached cluster",
-                hint=f"use status, psql or doctor to inspect it; --allow accepts {', '.join(GRANTS)}, faults=NAME",
+                hint=f"use status, psql or doctor to inspect it; --allow accepts {PERMISSIONS}",
             )
         return UnavailableError(
-            f"{self.name} is an attached cluster, and {act} has not been allowed "
-            f"({GRANTS.get(act, 'Outlast injects this fault')})",
+            f"{self.name} is an attached cluster, and {act} has not been allowed ({meaning})",
             hint=f"to allow it, run outlast attach {self.name} --allow {act}",
         )
 
