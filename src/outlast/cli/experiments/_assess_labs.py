@@ -66,11 +66,11 @@ async def assess_in_labs(
         started_ns=started_ns,
         review=review,
         _selection=FailureSelection(only=options.only, accepted=options.accept, skipped=options.skip),
-        _may_run_over=not _is_budget_stated(),
+        _may_run_over=not is_budget_stated(),
         _on_verdict=partial(progress.show_verdict, as_json=options.as_json),
     )
     if options.dry_run:
-        return _show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
+        return show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
     if is_local:
         request = await with_programs(request, progress)
     where = local_labs(subject.spec, options.jobs) if is_local else executors(options.executor, options.jobs)
@@ -95,7 +95,8 @@ async def assess_in_labs(
     return INTERRUPTED if assessment.ended == "interrupted" else code
 
 
-def _show_plan(plan: AssessmentPlan, *, as_json: bool) -> int:
+def show_plan(plan: AssessmentPlan, *, as_json: bool) -> int:
+    """Print what an assessment would run, and return the exit status."""
     if as_json:
         print_json(document_of(plan))
     else:
@@ -113,7 +114,8 @@ def _warn_of_unused_options(options: AssessOptions, spec: ClusterSpec, *, is_rev
             warn(f"--skip {name} names none of this cluster's standard failures")
 
 
-def _is_budget_stated() -> bool:
+def is_budget_stated() -> bool:
+    """Return whether the user gave --budget."""
     return click.get_current_context().get_parameter_source("budget") is not ParameterSource.DEFAULT
 
 
@@ -121,7 +123,7 @@ def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
     stated = given(
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),
-        ("--budget", f"{options.budget:g}s" if _is_budget_stated() else None),
+        ("--budget", f"{options.budget:g}s" if is_budget_stated() else None),
         ("--nodes", str(options.nodes) if options.nodes else None),
         ("--cluster", options.cluster),
         ("--format", options.format_),

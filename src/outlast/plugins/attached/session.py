@@ -9,7 +9,9 @@ import logging
 import shutil
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
+from contextvars import ContextVar
 from dataclasses import replace
+from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
 import psycopg
@@ -39,6 +41,7 @@ IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
 """A marker file in the lab directory. It exists from before the schema is created until after it is dropped."""
 CLEANING_TIMEOUT_S: Final = 120.0
+_RESERVED: Final[ContextVar[Path | None]] = ContextVar("reserved", default=None)
 
 
 @runtime_checkable
@@ -84,14 +87,20 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
 
 
 @contextlib.asynccontextmanager
-async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> AsyncIterator[None]:
+async def reserved(
+    cluster: AttachedServers, *, cleaning: bool = False, for_sessions: bool = False
+) -> AsyncIterator[None]:
     """Lock the cluster against other commands on this machine. Raises UnavailableError if one is using it.
 
     Args:
         cleaning: Whether this process is cleaning up after a killed command. If so, the next command waits
             for it instead of failing.
+        for_sessions: Whether the with block may open sessions of its own, as an assessment does for its drills.
     """
     folder, name = cluster.lab.folder, cluster.lab.name
+    if _RESERVED.get() == folder:
+        yield
+        return
     busy = f"Outlast is still cleaning up {name} after a command that was killed"
     async with contextlib.AsyncExitStack() as stack, contextlib.AsyncExitStack() as turn:
         await turn.enter_async_context(exclusive_lock(folder / "cleaning.lock", CLEANING_TIMEOUT_S, busy))
@@ -106,6 +115,8 @@ async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> Async
             turn.push_async_callback(stack.aclose)  # so that the next command finds the cluster free
         else:
             await turn.aclose()
+        if for_sessions:
+            stack.callback(_RESERVED.reset, _RESERVED.set(folder))
         yield
 
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
 from outlast.systems.on_demand import on_demand
-from outlast.systems.registry import unknown_system
+from outlast.systems.registry import system, unknown_system
 from outlast.systems.system import System
 
 
@@ -33,6 +34,10 @@ class AttachedSystem(System[AttachedCluster]):
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Return True: the settings of the user's cluster are unknown."""
         return True
+
+    def _loop_query(self, spec: ClusterSpec) -> str:
+        cluster = attached(lookup.open_lab(spec.name, lookup.LOOK))
+        return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         raise unknown_system(self.name)

@@ -1,0 +1,165 @@
+"""``outlast assess NAME --in-place``: the failures happen on the user's own cluster, which must survive them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec
+from outlast.config.drill import _ENTRY_HOST
+from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._assessment_plan import AssessmentPlan
+from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
+from outlast.plugins._stack.client_path import PROXIES
+from outlast.plugins.attached._assess import earlier
+from outlast.plugins.attached._assess.drills import on_lab
+from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
+from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
+from outlast.plugins.attached._assess.reading import RunningDeployment, read_deployment
+from outlast.plugins.attached._assess.safe_list import is_safe, missing_permissions
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.session import reserved
+from outlast.systems.assessment import FailureMode
+
+_FIRST_CHECK_S: Final = 10.0
+_NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
+
+
+@contextlib.asynccontextmanager
+async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIterator[InPlace]:
+    """Read an attached cluster, and keep other commands away from it for a with block. Raises OutlastError."""
+    cluster = _attached_cluster(name)
+    stored = earlier.earlier_assessments(cluster.attached)
+    resumed = earlier.to_resume(stored, request) if resume else None
+    async with reserved(cluster, for_sessions=True):
+        if not request.dry_run:
+            await _usable_primary(cluster, request, _FIRST_CHECK_S)
+        deployment = await read_deployment(cluster.attached, request)
+        if resumed and resumed.digest != deployment.digest:
+            raise ConfigError(
+                f"the configuration of {name} has changed since its last assessment",
+                key="--resume",
+                hint="omit it, to test every failure again and compare the results",
+            )
+        earlier.note_configuration(request.store, cluster.attached, deployment.digest)
+        done = earlier.judged_runs(resumed.assessment) if resumed else {}
+        yield InPlace(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
+
+
+def _attached_cluster(name: str) -> AttachedCluster:
+    if name not in lookup.labs() or not lookup.is_attached(name):
+        raise ConfigError(
+            f"{name} is not the name of an attached cluster",
+            key="--in-place",
+            hint="first run: outlast attach ssh://HOST,HOST --name NAME --allow load --allow faults=all",
+        )
+    cluster = lookup.attach(name, lookup.LOOK)
+    assert isinstance(cluster, AttachedCluster)
+    if cluster.attached.platform:
+        raise UnavailableError(
+            f"--in-place does not support clusters on {cluster.attached.platform}",
+            hint=f"run single failures with outlast drill --lab {name}",
+        )
+    return cluster
+
+
+async def _usable_primary(cluster: AttachedCluster, request: PlaceRequest, timeout_s: float) -> str:
+    return await healthy_primary(cluster, request.progress, timeout_s)
+
+
+class InPlace(AttachedPlace):
+    """Runs the safe part of the list, and stops as soon as the cluster needs a repair.
+
+    Args:
+        done: The runs that a resumed assessment has already made, by the name of their failure.
+        before: The last assessment of another configuration, and its results.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        deployment: RunningDeployment,
+        request: PlaceRequest,
+        done: Mapping[str, RunEnd],
+        before: tuple[str, tuple[TestedFailure, ...]],
+    ) -> None:
+        super().__init__(name, deployment.subject, deployment.names, request)
+        self.title = f"in place, on the attached cluster {name}"
+        self._unread = deployment.unread
+        self._done = dict(done)
+        self._before = before
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Put the failures that have already run first, so that another interruption cannot lose their results."""
+        return sorted(
+            super().failures(spec),
+            key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
+        )
+
+    def needs_lab(self, failure: FailureMode, cluster: AttachedCluster) -> bool:
+        """Also leave out what is not safe."""
+        renamed = replace(failure, drill=on_lab(failure.drill, self.names, "", ""))
+        return super().needs_lab(failure, cluster) or not is_safe(renamed, cluster.attached)
+
+    def refusal(self, failure: FailureMode, cluster: AttachedCluster) -> str:
+        """Name each permission that is missing. A proxy's failure proves nothing to clients that bypass it."""
+        drill, attached = on_lab(failure.drill, self.names, "", ""), cluster.attached
+        hits_route = any(
+            step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in drill.timeline
+        )
+        if hits_route and not attached.clients:
+            return "the clients would connect directly to the nodes; set `clients` in the cluster file"
+        return missing_permissions(drill, attached) or super().refusal(failure, cluster)
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Add what only the hosts' files would have put on the list."""
+        if not self._unread:
+            return super().untested(spec)
+        what = "The review, and the failures of proxies, virtual addresses and the DCS"
+        return [
+            UntestedItem(what, f"the hosts' files were not read: {self._unread}"),
+            *super().untested(spec),
+        ]
+
+    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
+        """Leave out what has already run. Raises ConfigError if that is everything."""
+        failures = tuple(failure for failure in plan.failures if failure.name not in self._done)
+        if not failures:
+            raise ConfigError(
+                "the last assessment has tested every failure", key="--resume", hint="omit it to start again"
+            )
+        return replace(plan, failures=failures)
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Return the result that a resumed assessment has, or else run the drill."""
+        return self._done.pop(run.drill.name, None) or await super().run(run)
+
+    async def usable_primary(self) -> str:
+        """Also require that no other client writes."""
+        return await _usable_primary(self.cluster(), self.request, HEALTH_TIMEOUT_S)
+
+    async def leave(self) -> None:
+        """Require that the cluster is as healthy as it was found."""
+        await healthy_primary(self.cluster(), self.request.progress)
+
+    def completed(self, assessment: Assessment) -> Assessment:
+        """Mark each fix as not yet verified, and add the results from before the last change."""
+        findings = tuple(replace(finding, remedy=_untried(finding.remedy)) for finding in assessment.findings)
+        compared_with, tested_before = self._before
+        return replace(
+            assessment,
+            in_place=True,
+            findings=findings,
+            recommendation=_untried(assessment.recommendation),
+            compared_with=compared_with,
+            tested_before=tested_before,
+        )
+
+
+def _untried(remedy: TriedRemedy | None) -> TriedRemedy | None:
+    return None if remedy is None else replace(remedy, verified=False, result=_NOT_TRIED)
