@@ -138,9 +138,14 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     await cluster.refresh_sync(seen)
     folder.mkdir(mode=0o700, exist_ok=True)
     write_spec(folder, cluster.spec)
-    write_atomic(folder / ATTACHED_NAME, json.dumps(to_document(cluster.attached)))
+    store(folder, cluster.attached)
     AttachedLab.create(folder, names)
     return cluster
+
+
+def store(folder: Path, attached: AttachedSpec) -> None:
+    """Write a spec to a lab's directory, from which each command reads it."""
+    write_atomic(folder / ATTACHED_NAME, json.dumps(to_document(attached)))
 
 
 @contextlib.asynccontextmanager

@@ -36,6 +36,7 @@ from outlast.timeout_scaling import scaled
 if TYPE_CHECKING:
     from outlast.faults.base import Fault
     from outlast.plugins.attached._host_facts import NodeHosts
+    from outlast.plugins.attached._ssh.secrets import HostSecrets
     from outlast.plugins.attached.machines import Machines
 
 SYNC_STANDBYS_MAX: Final = 64
@@ -50,6 +51,8 @@ class AttachedServers(FeaturedServers):
         has_schema: Whether a session has created the workload's schema.
         load_options: The connection options that confine a connection to that schema.
         route_options: The subset of those options that the clients' route passes on to the server.
+        route_refusal: Why the route's connections are not confined to the schema, or "". Statements must then
+            name the schema.
     """
 
     _features_wait_s = RETRY_WAIT_S
@@ -65,6 +68,7 @@ class AttachedServers(FeaturedServers):
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
+        self.route_refusal = ""
         self.sync = SyncReading()
         self.refused: frozenset[str] = frozenset()
         """The SQL functions that the workload's clients are not permitted to call."""
@@ -93,6 +97,8 @@ class AttachedServers(FeaturedServers):
 
     async def reach(self) -> None:
         """Set up whatever the addresses in ``reached`` need in order to work. Raises UnavailableError."""
+        if self._borrowed:
+            await self._borrowed.fill_passfile()
 
     def route_trouble(self, since_ns: int) -> str:
         """Return how Outlast's own connection to the cluster has failed since a monotonic time, or ""."""
@@ -242,7 +248,12 @@ class AttachedServers(FeaturedServers):
     def _common(self) -> dict[str, str]:
         attached = self.reached()
         user = {"user": attached.user} if attached.user else {}
-        return {**attached.connection, **user, "dbname": attached.database}
+        passfile = {"passfile": self._borrowed.passfile} if self._borrowed else {}
+        return {**passfile, **attached.connection, **user, "dbname": attached.database}
+
+    @cached_property
+    def _borrowed(self) -> HostSecrets | None:
+        return self.attached.secrets if self.attached.borrows_password else None
 
 
 def _as_client(options: str) -> dict[str, str]:

@@ -71,6 +71,7 @@ class AttachedCluster(AttachedServers):
         for workload in workloads:
             session.check_relayed(workload, self.attached, self.relayed_timeouts)
         await session.prepare_load(self)
+        session.require_confined(self, workloads)
         if workloads:
             self._node_names = await session.node_names(self)
 
@@ -91,6 +92,7 @@ class AttachedCluster(AttachedServers):
             nodes=self._node_names,
             prepared=not self.attached.clients,
             refused=sorted(self.refused),
+            schema=LOAD_NAME if self.route_refusal else "",
         )
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:

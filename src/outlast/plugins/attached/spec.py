@@ -9,6 +9,7 @@ import contextlib
 import ipaddress
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
@@ -32,7 +33,9 @@ from outlast.config.fields import (
 )
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError, UnavailableError
+from outlast.hosts.attached.transport import SSH, MachineAccess
 from outlast.hosts.base import Lab
+from outlast.plugins.attached._ssh.secrets import HostSecrets, host_secrets
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.managers import (
     ATTACHMENTS,
@@ -84,6 +87,9 @@ OFFERED_FAULTS: Final = (
     "process_pause",
 )
 """Faults that need no hook."""
+
+OBSERVED: Final = "observed: "
+"""The start of a reason in ``shared`` that Outlast found itself, and replaces when it observes the host again."""
 
 LOCAL: Final = "local"
 """The entry in ``client_machines`` for the machine that Outlast runs on."""
@@ -287,6 +293,11 @@ class AttachedHost:
     virtual_addresses: tuple[Address, ...] = ()
     shared: Mapping[Line, Line] = Field(default_factory=dict)
 
+    def with_observed(self, shared: Mapping[str, str]) -> AttachedHost:
+        """Return a copy with new observations in ``shared``. The entries that the user wrote are kept."""
+        stated = {program: why for program, why in self.shared.items() if not why.startswith(OBSERVED)}
+        return replace(self, shared={**shared, **stated})
+
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedSpec:
@@ -301,6 +312,8 @@ class AttachedSpec:
         api_ca: With ``api_cert`` and ``api_key``, the certificate files for the manager's API. See
             ``ApiTls``.
         user: The database user, or "" for libpq's default.
+        borrows_password: Whether each command reads the superuser's password from Patroni's configuration on
+            the hosts. libpq's own passwords come first.
         connection: Additional libpq parameters for every server.
         clients: The connection string that workload clients use instead of a list of all nodes, for example
             that of a balancer.
@@ -333,6 +346,7 @@ class AttachedSpec:
     api_key: _PemPath = ""
     database: Line = "postgres"
     user: Line = ""
+    borrows_password: Switch = False
     connection: Mapping[str, Line] = Field(default_factory=dict)
     clients: Line = ""
     client_machines: tuple[Annotated[str | tuple[str, ...], BeforeValidator(_client_machine)], ...] = ()
@@ -377,6 +391,8 @@ class AttachedSpec:
                 )
         if self.attachment and (missing := self.attachment.missing(self.access)):
             raise problem(missing, "manager")
+        if self.borrows_password and self.secrets is None:
+            raise problem("requires a node whose host runs Patroni, under hosts", "borrows_password")
         if self.scope and self.attachment is None:
             raise problem("a scope requires a cluster manager, and none is configured", "scope")
         if self.tls and not self.access.apis:
@@ -435,8 +451,24 @@ class AttachedSpec:
             self.scope,
             self.tls,
             places,
-            clients=self.clients,
+            self.secrets,
+            self.clients,
         )
+
+    @property
+    def secrets(self) -> HostSecrets | None:
+        """The logins on the SSH hosts that run this cluster's Patroni, or None if there are no such hosts."""
+        nodes = {node.name for node in self.nodes}
+        hosts = tuple(
+            (self.machine_access(host.name), host.units["patroni"])
+            for host in self.hosts
+            if host.name in nodes and "patroni" in host.units and str(host.via).startswith(SSH)
+        )
+        return host_secrets(hosts, self.tls) if hosts else None
+
+    def machine_access(self, name: str) -> MachineAccess:
+        """Return how to run commands on a machine. Raises KeyError."""
+        return MachineAccess(self.host(name).via, self.python, self.sudo, self.ssh_options)
 
     @property
     def tls(self) -> ApiTls:
