@@ -138,7 +138,8 @@ def _pooler_name(site: Site, database: str) -> str:
 async def _log_in(found: AttachedSpec, dsn: str, user: str, database: str, superuser: str) -> _Login:
     """Try libpq's own password, and then, for the superuser, the one in Patroni's configuration."""
     dsn, error = make_conninfo(dsn, **found.connection), ""
-    secrets = found.secrets if user == superuser else None
+    # libpq reads no password file if PGPASSWORD or a service file has a password.
+    secrets = found.secrets if user == superuser and "password" not in defaults() else None
     for is_borrowed in (False, True) if secrets else (False,):
         if is_borrowed and secrets:
             await secrets.fill_passfile()
