@@ -35,3 +35,4 @@ class AssessOptions(RunOptions):
     yes: bool = False
     resume: bool = False
     compose: tuple[str, ...] = ()
+    allow_network: bool = False

@@ -40,7 +40,7 @@ _ANYWHERE: Final = (
 )
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume"),
-    "--compose": ("compose", "accept_differences"),
+    "--compose": ("compose", "allow_network", "accept_differences"),
 }
 
 
@@ -59,6 +59,7 @@ async def assess_at_place(
         ignore=options.ignore,
         dry_run=options.dry_run,
         accept_differences=options.accept_differences,
+        allow_network=options.allow_network,
     )
     try:
         async with _opened(sources, options, wanted) as place:
@@ -126,7 +127,8 @@ def _command(sources: tuple[str, ...], options: AssessOptions) -> list[str]:
         ("--rpo", options.rpo),
         ("--ignore", ",".join(options.ignore) or None),
     )
-    return ["outlast", "assess", *where, *stated, *options.lab_words()]
+    network = ["--allow-network"] if options.allow_network else []
+    return ["outlast", "assess", *where, *stated, *network, *options.lab_words()]
 
 
 def _request(

@@ -53,6 +53,7 @@ _NOT_FOR_A_REVIEW: Final = (
     "dry_run",
     "in_place",
     "compose",
+    "allow_network",
 )
 """These would change what is reviewed, or promise a file. All other options only steer labs, and get a warning."""
 
@@ -111,6 +112,7 @@ _NOT_FOR_A_REVIEW: Final = (
         metavar="FILE",
         help="Build and test a scratch copy of this Compose project on Docker. Repeat it for override files.",
     ),
+    click.option("--allow-network", is_flag=True, help="With --compose: give the copy a route out."),
     click.option(
         "--no-simulate",
         is_flag=True,
@@ -190,6 +192,8 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     objectives = read_objectives(options.rto, options.rpo)
     if not options.in_place and (options.yes or options.resume):
         raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
+    if options.allow_network and not options.compose:
+        raise ConfigError("requires --compose", key="--allow-network")
     _check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
     require_rules(options.ignore, "--ignore")
     if options.sarif_file:

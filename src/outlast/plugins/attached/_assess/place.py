@@ -58,6 +58,7 @@ class PlaceRequest:
     ignore: Sequence[str] = ()
     dry_run: bool = False
     accept_differences: bool = False
+    allow_network: bool = False
 
 
 class AttachedPlace:
