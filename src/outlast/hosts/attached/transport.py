@@ -126,6 +126,10 @@ class CarriedAgent:
             if access.privileged and "unable to apply caps" in said:
                 return await cls.start(name, replace(access, privileged=False))
             raise HostError(f"{name}: the agent did not start: {said}" if said else error.message) from error
+        except asyncio.CancelledError:  # ssh may wait for minutes for a machine that is rebooting
+            with contextlib.suppress(ProcessLookupError):
+                agent._process.kill()
+            raise
         agent._heart = asyncio.create_task(agent._beat())
         return agent
 

@@ -11,13 +11,12 @@ from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.spec import AttachedNode
+from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedNode
 
 LOG: Final = logging.getLogger(__name__)
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
 """The candidate check has fresher evidence of these."""
-_DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
 _NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
 
 
@@ -55,7 +54,7 @@ def obstacles(
     def is_obstacle(problem: FactProblem) -> bool:
         words = problem.words
         match problem.rule:
-            case "port-blocked" if words["program"] in _DCS_PROGRAMS:
+            case "port-blocked" if words["program"] in DCS_PROGRAMS:
                 return problem.host == standby.name and words["other"] != primary
             case "port-blocked" | "login-refused":
                 return words["other"] == standby.name

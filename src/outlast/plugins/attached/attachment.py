@@ -86,7 +86,7 @@ def over_ssh(attached: AttachedSpec, user: str) -> AttachedSpec:
 
 def unrecorded(attached: AttachedSpec) -> AttachedCluster:
     """Return a cluster that can be queried, without creating a lab directory."""
-    lab = AttachedLab(lab_folder(attached.name), [node.name for node in attached.nodes])
+    lab = AttachedLab(lab_folder(attached.name), attached.host_names)
     return attached_cluster(lab, attached.cluster(), attached)
 
 
@@ -126,7 +126,6 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     attached = amended(attached, allow=(*attached.allow, *allow))
     if attached.clients:
         servers_of(attached.clients, "clients")
-    names = [node.name for node in attached.nodes]
     cluster = unrecorded(attached)
     seen = await cluster.look()
     if all(one.survey is None for one in seen):
@@ -139,7 +138,8 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     folder.mkdir(mode=0o700, exist_ok=True)
     write_spec(folder, cluster.spec)
     store(folder, cluster.attached)
-    AttachedLab.create(folder, names)
+    AttachedLab.create(folder, attached.host_names)
+    await cluster.machines.pin()
     return cluster
 
 

@@ -15,7 +15,7 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, Sync
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, Sync
 from outlast.config.document import Document, did_you_mean, kind_of, read_document
 from outlast.config.fields import (
     STRICT,
@@ -90,6 +90,11 @@ OFFERED_FAULTS: Final = (
 
 OBSERVED: Final = "observed: "
 """The start of a reason in ``shared`` that Outlast found itself, and replaces when it observes the host again."""
+
+_UNIT_FAULTS: Final = ("host_shutdown", "service_stop")
+"""Further faults that need no hook, if ``hosts`` lists systemd units."""
+
+DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
 
 LOCAL: Final = "local"
 """The entry in ``client_machines`` for the machine that Outlast runs on."""
@@ -421,7 +426,26 @@ class AttachedSpec:
     @property
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that need no hook."""
-        return OFFERED_FAULTS
+        has_units = any(unit for host in self.hosts for unit in host.units.values())
+        return (*OFFERED_FAULTS, *_UNIT_FAULTS) if has_units else OFFERED_FAULTS
+
+    @property
+    def manager_program(self) -> str:
+        """The manager's program on each node, or ""."""
+        return self.attachment.process if self.attachment else ""
+
+    @property
+    def host_names(self) -> tuple[str, ...]:
+        """The names of all machines, the nodes' first."""
+        return tuple(dict.fromkeys(entry.name for entry in (*self.nodes, *self.hosts)))
+
+    @property
+    def dcs_hosts(self) -> tuple[str, ...]:
+        """The machines that run a member of the DCS. ``dcs`` tells Consul's servers from its other agents."""
+        hosts = [host for host in self.hosts if not host.units.keys().isdisjoint(DCS_PROGRAMS)]
+        listed = {member.partition(":")[0] for member in self.dcs}
+        servers = [host for host in hosts if "consul" not in host.units or host.address in listed]
+        return tuple(host.name for host in servers or hosts)
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -520,10 +544,13 @@ class AttachedSpec:
             NodeSpec(name=node.name, role="standby" if at else "primary")
             for at, node in enumerate(self.nodes)
         )
+        others = [name for name in self.host_names[len(nodes) :] if name not in self.dcs_hosts]
         return ClusterSpec(
             name=self.name,
             system=ATTACHED,
             nodes=nodes,
+            dcs=tuple(NodeSpec(name=name) for name in self.dcs_hosts),
+            services=tuple(ServiceSpec(name=name, kind="host") for name in others),
             sync="off" if self.sync == "unknown" else self.sync,
             # Only a label, which must be valid in a lab: connections use the real name.
             database=as_name(self.database).replace("template1", "template-1"),

@@ -39,6 +39,10 @@ class AttachedSystem(System[AttachedCluster]):
         cluster = attached(lookup.open_lab(spec.name, lookup.LOOK))
         return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
 
+    def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
+        """Any host may have the clients' address."""
+        return tuple(member.name for member in spec.members()) if target == "entry-host" else ()
+
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         raise unknown_system(self.name)
 
