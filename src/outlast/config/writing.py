@@ -98,9 +98,8 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
 
 def yaml_text(document: Mapping[str, JsonValue]) -> str:
     """Format a document as readable YAML, preserving the order of its keys."""
-    # Empty values under a drill's cluster key are kept, because they override the preset's values. So are
-    # those of an attached cluster's hosts, where an empty unit still names a program.
-    return _yaml_text(document, ("cluster", "hosts"))
+    # Empty values under a drill's cluster key are kept, because they override the preset's values.
+    return _yaml_text(document, ("cluster",))
 
 
 def _yaml_text(document: Mapping[str, JsonValue], with_empty_values: Container[str]) -> str:

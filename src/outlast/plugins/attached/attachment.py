@@ -63,8 +63,7 @@ def without_empty(value: Any) -> Any:
         return [without_empty(item) for item in value]
     if not isinstance(value, dict):
         return value
-    # An empty unit still says that the host runs the program.
-    pruned = {key: item if key == "units" else without_empty(item) for key, item in value.items()}
+    pruned = {key: without_empty(item) for key, item in value.items()}
     return {key: item for key, item in pruned.items() if item not in ("", {}, [], None) or key == "allow"}
 
 

@@ -166,20 +166,27 @@ async def _with_hosts(old: AttachedSpec, found: AttachedSpec, stated: StatedOpti
         )
     route = conninfo_to_dict(found.clients)
     login = {key: str(route[key]) for key in ("user", "dbname") if stated.states(key, str(route[key]))}
-    has_options = set(found.ssh_options) <= set(old.ssh_options)
     merged = amended(
         old,
         hosts=tuple(hosts.values()),
         clients=make_conninfo(old.clients, **login),
         database=found.database if login else old.database,
-        borrows_password=old.borrows_password or found.borrows_password,
+        borrows_password=found.borrows_password or (old.borrows_password and old.user != found.user),
         dcs=tuple(dict.fromkeys((*old.dcs, *found.dcs))),
         start=old.start or found.start,
-        ssh_options=old.ssh_options if has_options else (*old.ssh_options, *found.ssh_options),
+        ssh_options=_ssh_options(old.ssh_options, found.ssh_options),
     )
     if any(sighting.survey for sighting in await unrecorded(merged).look()):
         return merged
     return amended(merged, user=found.user, database=found.database, borrows_password=found.borrows_password)
+
+
+def _ssh_options(old: tuple[str, ...], found: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the file's options with the configuration file through which the hosts were just reached."""
+    if "-F" in old:
+        at = old.index("-F")
+        return (*old[:at], *found[found.index("-F") :], *old[at + 2 :]) if "-F" in found else old
+    return (*old, *(option for option in found if option not in old))
 
 
 def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[str, float]:

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Annotated, ClassVar, Final, Literal
 
-from pydantic import BeforeValidator, Field, PlainValidator, model_validator
+from pydantic import BeforeValidator, Field, PlainSerializer, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, Sync
@@ -101,6 +101,8 @@ LOCAL: Final = "local"
 
 _SECRET: Final = re.compile(r"(?i)\bpassword\s*=|://[^/@\s]*:[^/@\s]+@")
 _VIA: Final = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?|docker://\w[\w.-]*")
+_NO_UNIT: Final = "none"
+"""How a file writes an empty unit, because empty values are left out."""
 _HOST: Final = re.compile(r"[^\s,'\"\\=]+")
 
 
@@ -174,7 +176,7 @@ def _member(value: object) -> str:
 def _unit(value: object) -> str:
     if not isinstance(value, str) or not re.fullmatch(r"(\w[\w@.:-]*)?", value):
         raise ValueError(f"must be the name of a systemd unit, such as patroni, got {kind_of(value)}")
-    return value
+    return "" if value == _NO_UNIT else value
 
 
 def _pem_path(value: object) -> str:
@@ -199,6 +201,7 @@ def _manager(value: object) -> str:
 Manager = Annotated[str, PlainValidator(_manager)]
 _Argv = Annotated[tuple[str, ...], BeforeValidator(_argv)]
 _PemPath = Annotated[str, PlainValidator(_pem_path)]
+_Unit = Annotated[str, PlainValidator(_unit), PlainSerializer(lambda unit: unit or _NO_UNIT)]
 _Count = Annotated[int, PlainValidator(whole(0, 10**15))]
 
 
@@ -294,7 +297,7 @@ class AttachedHost:
     name: Name
     via: Annotated[str | tuple[str, ...], BeforeValidator(_via)] = ""
     address: Address = ""
-    units: Mapping[Line, Annotated[str, PlainValidator(_unit)]] = Field(default_factory=dict)
+    units: Mapping[Line, _Unit] = Field(default_factory=dict)
     virtual_addresses: tuple[Address, ...] = ()
     shared: Mapping[Line, Line] = Field(default_factory=dict)
 

@@ -16,7 +16,6 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
-from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._deployment.facts.model import FACTS_FILE
 from outlast.plugins._stack.collect.output import collect_hosts
 from outlast.plugins._stack.fixes import changes_of
@@ -25,6 +24,7 @@ from outlast.plugins._stack.reader import describe
 from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.subject import AssessedCluster, read_subject
 from outlast.plugins.attached._assess.place import PlaceRequest
+from outlast.plugins.attached._ssh.discovery import refresh_shared
 from outlast.plugins.attached.spec import AttachedSpec
 from outlast.systems.registry import system
 
@@ -56,6 +56,8 @@ class RunningDeployment:
 async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> RunningDeployment:
     """Return the hosts' files as a deployment, or else the settings that the servers report.
 
+    The lab's record of what the hosts share is brought up to date.
+
     Raises:
         HostError: A host cannot be reached.
         ClusterError, ConfigError: The servers' settings cannot be read either.
@@ -64,12 +66,10 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
         return await _translated(attached, "it was not attached with ssh://HOST,HOST")
     request.progress(f"reading {', '.join(host.name for host in attached.hosts)}")
     directory = request.store / "hosts"
-    accesses = [
-        MachineAccess(host.via, attached.python, attached.sudo, attached.ssh_options)
-        for host in attached.hosts
-    ]
+    accesses = [attached.machine_access(host.name) for host in attached.hosts]
+    collected, _notes = await collect_hosts(accesses, directory)
+    await refresh_shared(attached, collected, directory)
     try:
-        collected, _notes = await collect_hosts(accesses, directory)
         spec = _as_deployed(directory, attached, request)
     except ConfigError as error:
         return await _translated(attached, error.message.replace(f"{directory}/", ""))

@@ -9,26 +9,28 @@ import re
 import socket
 from collections.abc import Sequence
 from ipaddress import IPv4Address
+from pathlib import Path
 from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast.clusters.lookup import lab_folder
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.attached.transport import SSH, MachineAccess
-from outlast.hosts.base import Lab
 from outlast.plugins._deployment.facts.observe import together
 from outlast.plugins._deployment.formats.patroni import split_address
 from outlast.plugins._deployment.local import output_of
 from outlast.plugins._deployment.model.patroni import local_config
 from outlast.plugins._stack import facts
+from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.entry import entry_of
 from outlast.plugins.attached._ssh.logins import with_logins
 from outlast.plugins.attached._ssh.sharing import shared_services
-from outlast.plugins.attached._ssh.site import Site, SiteHost, read_site
+from outlast.plugins.attached._ssh.site import Site, SiteHost, read_site, site_of
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.attachment import amended, store
 from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
-from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name, attached
+from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
 from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, SERVERS_MAX, defaults, is_local
 from outlast.timeout_scaling import scaled
 
@@ -94,19 +96,14 @@ async def discover_hosts(accesses: Sequence[MachineAccess], name: str | None, tl
     return await with_logins(found, site)
 
 
-async def refresh_shared(lab: Lab) -> AttachedSpec:
-    """Observe again what an attached cluster's hosts share, store it in the lab, and return the new spec.
-
-    A cluster without SSH hosts is returned unchanged.
+async def refresh_shared(spec: AttachedSpec, collected: Sequence[CollectedHost], directory: Path) -> None:
+    """Store in a cluster's lab what its hosts share now, after they were collected into a directory.
 
     Raises:
-        HostError: A host does not answer.
+        ClusterError: The hosts no longer run one cluster.
         UnavailableError: The manager has a member that is not attached, and a failover to it could not be judged.
     """
-    spec = attached(lab)
-    if not spec.hosts or not all(str(host.via).startswith(SSH) for host in spec.hosts):
-        return spec
-    site = await read_site([spec.machine_access(host.name) for host in spec.hosts])
+    site = site_of(collected, directory, [str(host.via) for host in spec.hosts])
     if members := site.unnamed_members():
         raise UnavailableError(
             f"the cluster has members that are not attached: {', '.join(members)}",
@@ -114,9 +111,7 @@ async def refresh_shared(lab: Lab) -> AttachedSpec:
         )
     observed = await together(shared_services(site, host) for host in site.hosts)
     hosts = [host.with_observed(shared) for host, shared in zip(spec.hosts, observed, strict=True)]
-    spec = amended(spec, hosts=hosts)
-    store(lab.folder, spec)
-    return spec
+    store(lab_folder(spec.name), amended(spec, hosts=hosts))
 
 
 async def _host(site: Site, host: SiteHost) -> AttachedHost:

@@ -39,7 +39,9 @@ async def shared_services(site: Site, host: SiteHost) -> dict[str, str]:
     reasons = dict(_other_servers(host))
     for program, name, port in _targets(host):
         if not _is_inside(site, host, name, port):
-            reasons.setdefault(program, f"it leads to {name}:{port or '*'}, which is not in this cluster")
+            reasons.setdefault(
+                program, f"it leads to {name}:{port or '*'}, which is not this cluster's alone"
+            )
     for service in host.live.services:
         program = service.fact.program
         if program in STORES and program not in reasons:

@@ -18,6 +18,7 @@ from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.patroni import local_config
 from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
 from outlast.plugins._deployment.services import HostService, services_at_boot, with_units
+from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.collect.output import collect_hosts
 from outlast.plugins._stack.directory import read_directory
 from outlast.plugins._stack.entry import virtual_addresses
@@ -123,14 +124,19 @@ class Site:
 
 
 async def read_site(accesses: Sequence[MachineAccess]) -> Site:
-    """Observe the hosts. Raises HostError, ConfigError, or ClusterError unless most of them run one cluster."""
+    """Observe the hosts. Raises HostError, ConfigError, or what ``site_of`` raises."""
     with TemporaryDirectory(prefix="outlast-attach-") as temporary:
         directory = Path(temporary, "hosts")
         collected, _notes = await collect_hosts(accesses, directory)
-        stack = with_units(read_directory(str(directory)))
+        return site_of(collected, directory, [str(access.via) for access in accesses])
+
+
+def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> Site:
+    """Return collected hosts in the order of ``vias``. Raises ClusterError unless most of them run one cluster."""
+    stack = with_units(read_directory(str(directory)))
     files = {host.name: host for host in stack.hosts}
     by_via = {str(host.live.access.via): SiteHost(host.live, files[host.name]) for host in collected}
-    hosts = [by_via[str(access.via)] for access in accesses]
+    hosts = [by_via[via] for via in vias]
     if not _find_patroni_nodes(hosts):
         _find_plain_nodes(hosts)
     return Site(hosts, stack)
