@@ -42,6 +42,7 @@ nav:
       - guides/driver-settings.md
   - Your running cluster:
       - guides/existing-cluster.md
+      - guides/compose.md
       - guides/kubernetes.md
   - More guides:
       - guides/ready-made-labs.md

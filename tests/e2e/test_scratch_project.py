@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 from daemon import BASE_IMAGE, need_base_image
+from scratch_copies import left_of
 
 from outlast.errors import ConfigError
-from outlast.hosts.docker._scratch import bridge_prefix
 from outlast.hosts.docker.compose import program, resources
 from outlast.plugins.compose._scratch.project import ScratchProject
 
@@ -64,18 +64,6 @@ def reaches_this_machine(container: str) -> bool:
     with socket.create_server((str(ip_network(subnet)[1]), 0)) as server:
         address, port = server.getsockname()
         return inside(container, f"timeout 10 bash -c ': </dev/tcp/{address}/{port}'; echo $?") == "0"
-
-
-def left_of(project: ScratchProject) -> list[str]:
-    images = docker("images", "--all", "--quiet", f"--filter=label=com.docker.compose.project={project.name}")
-    firewall = subprocess.run(["iptables", "-w", "-S"], check=True, capture_output=True, text=True).stdout
-    rules = [rule for rule in firewall.splitlines() if bridge_prefix(project.name) in rule]
-    return [
-        *resources(project.name),
-        *images.split(),
-        *rules,
-        *map(str, project.folder.parent.glob(project.name)),
-    ]
 
 
 @pytest.fixture
@@ -158,7 +146,7 @@ def test_the_running_project_its_data_its_tags_and_its_files_are_untouched(name:
         assert real_project() == before
     finally:
         asyncio.run(project.remove())
-    assert left_of(project) == []
+    assert left_of(project.name) == []
     assert real_project() == before
 
 
@@ -187,5 +175,5 @@ def test_a_failure_quotes_its_cause_and_leaves_nothing(file: Path, path: str, te
             asyncio.run(project.start())
     finally:
         asyncio.run(project.remove())
-    assert left_of(project) == []
+    assert left_of(project.name) == []
     assert "no such" not in docker("ps", "--all", "--no-trunc", "--format={{.Command}}")
