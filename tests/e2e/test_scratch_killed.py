@@ -79,7 +79,7 @@ def test_nothing_is_left(moment: str, number: signal.Signals, tmp_path: Path) ->
     with subprocess.Popen(argv) as assessment:
         try:
             (name,) = until(lambda: set(lookup.labs()) - labs, "the copy's lab", 120)
-            until(lambda: assessment.poll() is not None or has_reached(moment, name), moment, 900)
+            until(lambda: assessment.poll() is not None or has_reached(moment, name), moment, 900, 0.5)
             assert assessment.poll() is None
             assessment.send_signal(number)
             assessment.wait(300)

@@ -177,3 +177,10 @@ def test_a_failure_quotes_its_cause_and_leaves_nothing(file: Path, path: str, te
         asyncio.run(project.remove())
     assert left_of(project.name) == []
     assert "no such" not in docker("ps", "--all", "--no-trunc", "--format={{.Command}}")
+
+
+def test_a_malformed_file_of_variables_is_not_quoted(file: Path) -> None:
+    file.with_name(".env").write_text('A=1\nPASSWORD="canary\nB=canary\n')
+    with pytest.raises(ConfigError, match=r"\.env: line \d") as raised:
+        ScratchProject.plan([file])
+    assert "canary" not in raised.value.message

@@ -108,7 +108,7 @@ _NOT_FOR_A_REVIEW: Final = (
     click.option(
         "--compose",
         multiple=True,
-        type=click.Path(exists=True, dir_okay=False),
+        type=click.Path(dir_okay=False),
         metavar="FILE",
         help="Build and test a scratch copy of this Compose project on Docker. Repeat it for override files.",
     ),

@@ -163,13 +163,13 @@ class IsolatedModel:
         is_local = volume.get("driver", "local") == "local" and not volume.get("external")
         if is_local and {"bind", "rbind"} & set(options.get("o", "").split(",")):
             device = self._copied(f"volumes.{key}.driver_opts", options.get("device", "/"))
-            self._note("the volume", "binds a copy of your directory", key)
+            self._note("volumes", "binds a copy of your directory", key)
             return own | {"driver_opts": options | {"device": device}}
         if is_local and options.get("type") == "tmpfs":
             own["driver_opts"] = options
         elif options or not is_local:
-            self._note("the external storage", "uses a local volume", key)
-        self._note("the volume", "starts empty, without your data and the settings stored in it", key)
+            self._note("external storage", "uses a local volume", key)
+        self._note("volumes", "starts with empty ones, without the settings stored in yours", key)
         return own
 
 

@@ -60,6 +60,9 @@ class ScratchProject:
             UnavailableError: There is no Compose, or no usable daemon.
             ConfigError: Compose rejects the files, or they cannot be isolated.
         """
+        for file in files:
+            if not os.access(file, os.R_OK):
+                raise ConfigError("the file does not exist or is not readable", file=str(file))
         require_docker()
         paths = [file.parent.resolve() / file.name for file in files]
         resolved, unset = resolve(paths)
@@ -130,7 +133,8 @@ class ScratchProject:
         )
         if refused := refusals or isolated.refusals:
             raise ConfigError(
-                "a copy of this project cannot be isolated from your machine:\n  " + "\n  ".join(refused),
+                "a copy of this project cannot be isolated from your machine:\n  "
+                + "\n  ".join(sorted(refused)),
                 hint="pass an override file with another --compose. In it, remove a key with `KEY: !reset null`, "
                 "or leave out a service that the cluster does not need with `profiles: [unused]`",
             )
@@ -209,9 +213,7 @@ def _differences(
     files: Sequence[Path], isolated: IsolatedModel, copy: FileCopy, unset: Sequence[str]
 ) -> Iterator[LabDifference]:
     first = files[0]
-    changes = [
-        (f"{key} of {', '.join(names)}", instead) for (key, instead), names in isolated.changes.items()
-    ]
+    changes = [(f"{key} ({', '.join(names)})", instead) for (key, instead), names in isolated.changes.items()]
     changes += [(f"the data in {path}", "leaves it out") for path in sorted(copy.emptied)]
     changes += [(f"${name}, which is not set", "leaves it empty, as Compose does") for name in unset]
     for yours, instead in changes:

@@ -27,6 +27,8 @@ _QUOTED_LINES: Final = 12
 _WITH_LIFELINE: Final = '(cat "/dev/fd/$0"; kill -KILL 0) >/dev/null 2>&1 & exec "$@"'
 """Kills a command's process group when a pipe closes. Otherwise Compose would outlive a killed Outlast, and create
 containers after ``outlast down`` has looked for them."""
+_QUOTED_VARIABLES: Final = re.compile(r"""(?s)(failed to read [^\n]*?line \d+: [^"']*).*""")
+"""Compose quotes the rest of a malformed file of variables."""
 _NOISE: Final = re.compile(
     r"\s*$|time=\S+ level=warning|\s*(Container|Network|Volume|Image) \S+ +(Creat|Start|Wait|Healthy|Buil)\w*\s*$"
 )
@@ -66,7 +68,7 @@ def resolve(files: Sequence[Path]) -> tuple[ComposeModel, list[str]]:
     if done.returncode and "Usage: config" in printed:
         raise UnavailableError("Docker Compose 1 is too old", hint="install the Docker Compose plugin")
     if done.returncode:
-        reason = cut_at_secret(redacted(_last_lines(printed)))
+        reason = cut_at_secret(redacted(_last_lines(_QUOTED_VARIABLES.sub(r"\1", printed))))
         raise ConfigError(f"Compose rejects the project: {reason.strip()}", file=str(files[0]))
     model: ComposeModel = json.loads(done.stdout)
     if not model.get("services"):
