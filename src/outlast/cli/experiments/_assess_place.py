@@ -40,7 +40,7 @@ _ANYWHERE: Final = (
 )
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume"),
-    "--compose": ("compose", "allow_network", "accept_differences"),
+    "--compose": ("compose", "allow_network", "accept_differences", "sets"),
 }
 
 
@@ -60,6 +60,7 @@ async def assess_at_place(
         dry_run=options.dry_run,
         accept_differences=options.accept_differences,
         allow_network=options.allow_network,
+        settings=options.sets,
     )
     try:
         async with _opened(sources, options, wanted) as place:
@@ -126,6 +127,7 @@ def _command(sources: tuple[str, ...], options: AssessOptions) -> list[str]:
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),
         ("--ignore", ",".join(options.ignore) or None),
+        *(("--set", setting) for setting in options.sets),
     )
     network = ["--allow-network"] if options.allow_network else []
     return ["outlast", "assess", *where, *stated, *network, *options.lab_words()]

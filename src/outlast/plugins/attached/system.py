@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 
 from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
+from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
@@ -26,6 +28,11 @@ class AttachedSystem(System[AttachedCluster]):
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
         """Return the cluster that a lab records."""
+        if (lab.folder / RECORD).exists():
+            # imported lazily: it loads the faults and Docker's client
+            from outlast.plugins.attached._containers.cluster import ScratchCluster
+
+            return ScratchCluster(lab, spec, attached(lab))
         return attached_cluster(lab, spec, attached(lab))
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -36,7 +43,10 @@ class AttachedSystem(System[AttachedCluster]):
         return True
 
     def _loop_query(self, spec: ClusterSpec) -> str:
-        cluster = attached(lookup.open_lab(spec.name, lookup.LOOK))
+        lab = lookup.open_lab(spec.name, lookup.LOOK)
+        if (lab.folder / RECORD).exists():
+            return system(json.loads((lab.folder / RECORD).read_text())["manager"])._loop_query(spec)
+        cluster = attached(lab)
         return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:

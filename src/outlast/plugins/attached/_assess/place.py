@@ -48,6 +48,7 @@ class PlaceRequest:
         command: The words of the command that repeats the assessment, without ``--only`` and ``--seed``.
         ignore: The rules of the review that are turned off.
         dry_run: Whether only the list is wanted.
+        settings: The values of ``--set``.
     """
 
     store: Path
@@ -59,6 +60,7 @@ class PlaceRequest:
     dry_run: bool = False
     accept_differences: bool = False
     allow_network: bool = False
+    settings: Sequence[str] = ()
 
 
 class AttachedPlace:

@@ -1,0 +1,5 @@
+ARG BASE
+FROM ${BASE}
+COPY start.sh /start.sh
+USER postgres
+ENTRYPOINT ["sh", "/start.sh"]
