@@ -8,8 +8,6 @@ from glob import escape
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins.compose._scratch.project import ScratchProject
-
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
@@ -21,6 +19,7 @@ from outlast.plugins.attached._containers.cluster import ScratchCluster
 from outlast.plugins.compose._scratch.attaching import attach_copy
 from outlast.plugins.compose._scratch.fix import ProjectFix
 from outlast.plugins.compose._scratch.joining import JoinedCluster, NotJoinedError, wait_until_joined
+from outlast.plugins.compose._scratch.project import ScratchProject
 from outlast.plugins.compose._scratch.running_files import write_versions
 from outlast.systems.wait import wait_for
 
