@@ -43,6 +43,7 @@ nav:
   - Your running cluster:
       - guides/existing-cluster.md
       - guides/compose.md
+      - guides/in-place.md
       - guides/kubernetes.md
   - More guides:
       - guides/ready-made-labs.md

@@ -29,7 +29,7 @@ from outlast.history.assessment import RecoveryObjectives
 from outlast.history.documents import document_of
 from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import assumptions, read_assessed
-from outlast.plugins._stack.next_steps import naming_next_steps
+from outlast.plugins._stack.next_steps import instead_of_translating, naming_next_steps
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.assessment._plan import print_plan
@@ -49,6 +49,12 @@ async def assess_in_labs(
         subject = await read_assessed(
             sources, stated, format_=options.format_, translate=options.translate, ignore=options.ignore
         )
+    if (
+        subject.spec.system != SYSTEM
+        and not options.translate
+        and (advice := instead_of_translating(sources))
+    ):
+        warn(advice)
     _warn_of_unused_options(options, subject.spec, is_reviewed=review is not None)
     if review and subject.spec.system == SYSTEM:  # --set stack.ignore also turns rules off
         review = tuple(item for item in review if item.rule not in facts_of(subject.spec).get("ignore", ()))

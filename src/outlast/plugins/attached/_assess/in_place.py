@@ -10,22 +10,26 @@ from typing import Final
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec
 from outlast.config.drill import _ENTRY_HOST
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun
+from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
 from outlast.plugins._stack.client_path import PROXIES
 from outlast.plugins.attached._assess import earlier
-from outlast.plugins.attached._assess.drills import on_lab
 from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
-from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
+from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
 from outlast.plugins.attached._assess.reading import RunningDeployment, read_deployment
-from outlast.plugins.attached._assess.safe_list import is_safe, missing_permissions
+from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
 from outlast.systems.assessment import FailureMode
 
+_SAFE: Final = (
+    *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
+    *("process_kill", "process_pause", "service_stop", "switchover"),
+)
+"""A hook for any other fault does not add that to the list."""
 _FIRST_CHECK_S: Final = 10.0
 _NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
 
@@ -38,7 +42,10 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
     resumed = earlier.to_resume(stored, request) if resume else None
     async with reserved(cluster, for_sessions=True):
         if not request.dry_run:
-            await _usable_primary(cluster, request, _FIRST_CHECK_S)
+            try:
+                await _usable_primary(cluster, request, _FIRST_CHECK_S)
+            except PlaceUnusableError as error:  # nothing has started, so this is a refusal
+                raise UnavailableError(error.message, hint=error.hint) from error
         deployment = await read_deployment(cluster.attached, request)
         if resumed and resumed.digest != deployment.digest:
             raise ConfigError(
@@ -69,7 +76,12 @@ def _attached_cluster(name: str) -> AttachedCluster:
 
 
 async def _usable_primary(cluster: AttachedCluster, request: PlaceRequest, timeout_s: float) -> str:
-    return await healthy_primary(cluster, request.progress, timeout_s)
+    primary = await healthy_primary(cluster, request.progress, timeout_s)
+    try:
+        await refuse_other_writers(cluster)
+    except (ClusterError, UnavailableError) as error:
+        raise PlaceUnusableError(error.message, hint=error.hint) from error
+    return primary
 
 
 class InPlace(AttachedPlace):
@@ -101,20 +113,16 @@ class InPlace(AttachedPlace):
             key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
         )
 
-    def needs_lab(self, failure: FailureMode, cluster: AttachedCluster) -> bool:
-        """Also leave out what is not safe."""
-        renamed = replace(failure, drill=on_lab(failure.drill, self.names, "", ""))
-        return super().needs_lab(failure, cluster) or not is_safe(renamed, cluster.attached)
-
-    def refusal(self, failure: FailureMode, cluster: AttachedCluster) -> str:
-        """Name each permission that is missing. A proxy's failure proves nothing to clients that bypass it."""
-        drill, attached = on_lab(failure.drill, self.names, "", ""), cluster.attached
-        hits_route = any(
-            step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in drill.timeline
-        )
-        if hits_route and not attached.clients:
-            return "the clients would connect directly to the nodes; set `clients` in the cluster file"
-        return missing_permissions(drill, attached) or super().refusal(failure, cluster)
+    def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
+        """Also leave out what is not safe. A proxy's failure proves nothing to clients that bypass it."""
+        if not _is_safe(failure):
+            return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
+        steps = failure.drill.timeline
+        hits_route = any(step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
+        if hits_route and not cluster.attached.clients:
+            reason = "the clients would connect directly to the nodes; set `clients` in the cluster file"
+            return ExcludedFailure(failure, reason, shortens_list=True)
+        return super().exclusion(failure, cluster)
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Add what only the hosts' files would have put on the list."""
@@ -159,6 +167,15 @@ class InPlace(AttachedPlace):
             compared_with=compared_with,
             tested_before=tested_before,
         )
+
+
+def _is_safe(failure: FailureMode) -> bool:
+    """Return whether a failure leaves the disks and the archive alone, and hits only a cluster that is healthy."""
+    steps = failure.drill.timeline
+    is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
+    writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
+    is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
+    return not (is_harmful or writes_much or is_sequence)
 
 
 def _untried(remedy: TriedRemedy | None) -> TriedRemedy | None:

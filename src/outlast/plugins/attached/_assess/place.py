@@ -24,10 +24,11 @@ from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast.plugins.attached._assess.health import healthy_primary
+from outlast.plugins.attached._refusals import DrillRefusal, RefusalKind, drill_refusal
 from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.spec import AttachedSpec
 from outlast.report.run_report import RunReport
 from outlast.run.drill import run_drill
-from outlast.run.permanent_faults import needs_restrictions
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.assessment import FailureMode
@@ -36,7 +37,7 @@ from outlast.systems.registry import system
 
 _NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
 """Keeps a translation's list from restarting a killed manager, which only the user's own unit may do."""
-_ONLY_IN_A_LAB: Final = "only a lab can test this"
+ONLY_IN_A_LAB: Final = "only a lab can test this"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,28 +107,12 @@ class AttachedPlace:
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
         """Return why a failure does not run here, or None if it does."""
-        if self.needs_lab(failure, cluster):
-            return ExcludedFailure(failure, _ONLY_IN_A_LAB, shortens_list=False)
-        if reason := self.refusal(failure, cluster):
-            return ExcludedFailure(failure, reason, shortens_list=True)
-        return None
-
-    def needs_lab(self, failure: FailureMode, cluster: AttachedCluster) -> bool:
-        """Return whether no permission would let a failure run here."""
-        attached, drill = cluster.attached, failure.drill
-        offered = {*attached.offered_faults, *(["switchover"] if attached.attachment else [])}
-        is_offered = all((entry.fault or entry.action) in offered for entry in drill.timeline)
-        return not is_offered or bool(needs_restrictions(drill))
-
-    def refusal(self, failure: FailureMode, cluster: AttachedCluster) -> str:
-        """Return why the attached cluster refuses a failure, or ""."""
         drill = on_lab(failure.drill, self.names, "", "")
-        try:
-            prepare_drill(plan_drill(drill, cluster.spec), cluster)
-        except (ConfigError, UnavailableError) as error:
-            reason = error.reason if isinstance(error, ConfigError) else error.message
-            return f"{reason}; {error.hint}" if error.hint else reason
-        return ""
+        refusal = drill_refusal(cluster.attached, drill)
+        if refusal and refusal.kind is RefusalKind.NOT_OFFERED:
+            return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
+        reason = _with_grants(refusal, cluster.attached, drill) if refusal else _obstacle(cluster, drill)
+        return ExcludedFailure(failure, reason, shortens_list=True) if reason else None
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return what the list does not cover, without the limits of a lab's hosts."""
@@ -189,6 +174,28 @@ class AttachedPlace:
     def completed(self, assessment: Assessment) -> Assessment:
         """Return the assessment unchanged."""
         return assessment
+
+
+def _with_grants(refusal: DrillRefusal, attached: AttachedSpec, drill: DrillSpec) -> str:
+    """Return a refusal's reason, with every permission that the drill lacks."""
+    reason = "it is not allowed" if refusal.kind is RefusalKind.PERMISSION else refusal.reason
+    grants: list[str] = []
+    remaining: DrillRefusal | None = refusal
+    while remaining and remaining.grant and remaining.grant not in grants:
+        grants.append(remaining.grant)
+        remaining = drill_refusal(replace(attached, allow=(*attached.allow, *grants)), drill)
+    options = " ".join(f"--allow {grant}" for grant in grants)
+    return f"{reason}; add {options} to your outlast attach command" if grants else reason
+
+
+def _obstacle(cluster: AttachedCluster, drill: DrillSpec) -> str:
+    """Return what the cluster's file lacks for a drill, such as access to a machine, or ""."""
+    try:
+        prepare_drill(plan_drill(drill, cluster.spec), cluster)
+    except (ConfigError, UnavailableError) as error:
+        reason = error.reason if isinstance(error, ConfigError) else error.message
+        return f"{reason}; {error.hint}" if error.hint else reason
+    return ""
 
 
 def run_end_of(report: RunReport) -> RunEnd:
