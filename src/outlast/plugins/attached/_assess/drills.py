@@ -24,6 +24,10 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
         if drill.name == f"{host}-power-off":
             drill = replace(drill, name=f"{name}-power-off", title=drill.title.replace(host, name, 1))
             break
+    if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
+        # An attached partition has no peers. The standby replicates from no other node anyway.
+        cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
+        drill = replace(drill, timeline=cuts)
     if any(entry.action == "failover" for entry in drill.timeline):
         # A manager switches over only to its synchronous standby, and a forced failover is never allowed.
         moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
