@@ -24,8 +24,9 @@ async def observe_once(cluster: AttachedServers) -> bool:
     """Fill ``cluster.node_hosts``, and return whether this call did so.
 
     Nothing is observed during a fault, because the fault would be mistaken for a problem. Each run and each
-    session observes again.
+    session observes again, unless it has ``sound_hosts``.
     """
+    cluster.node_hosts = cluster.node_hosts or cluster.sound_hosts
     nodes = [node.name for node in cluster.attached.nodes if node.via]
     if not nodes or cluster.node_hosts is not None or cluster.machines.broken:
         return False

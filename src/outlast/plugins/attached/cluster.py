@@ -76,6 +76,8 @@ class AttachedServers(FeaturedServers):
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
         self.node_hosts: NodeHosts | None = None
         """What the guards have observed on the nodes' machines for the current run."""
+        self.sound_hosts: NodeHosts | None = None
+        """What an earlier run of the same assessment has observed there, if it found no error."""
 
     @cached_property
     def identity(self) -> IdentityCheck:

@@ -74,5 +74,6 @@ def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, float]:
     is_loss = any(entry.fault in LOSSES for entry in faults)
     may_fail_over = bool(drill.checks.get("leader_changes")) or drill.sequential or is_pinned
     may_fail_over = may_fail_over and not failure.tolerated
-    loses_primary = may_fail_over and is_loss
+    hits_service = any(entry.params.get("process", MANAGER) != MANAGER for entry in faults)
+    loses_primary = may_fail_over and is_loss and not hits_service
     return loses_primary and is_pinned, loses_primary, may_fail_over, is_loss, drill.duration_s

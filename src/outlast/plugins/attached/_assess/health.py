@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
+from itertools import chain
 from typing import Final
 
 import psycopg
 
-from outlast.errors import ClusterError, OutlastError
+from outlast.errors import ClusterError, HostError, OutlastError
 from outlast.experiments.assess._place import PlaceUnusableError
 from outlast.faults import journal
+from outlast.hosts.attached.transport import SSH
+from outlast.plugins._deployment.remote import ask
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import SCHEMA_NOTE
+from outlast.plugins.attached.spec import AttachedHost, AttachedSpec
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
 from outlast.plugins.postgres.servers.views import fetch_within
@@ -20,6 +25,7 @@ from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import scaled
 
 HEALTH_TIMEOUT_S: Final = 120.0
+_INACTIVE: Final = 'for unit; do systemctl is-active --quiet "$unit" || record inactive "$unit"; done'
 
 
 async def healthy_primary(
@@ -38,6 +44,7 @@ async def healthy_primary(
         is_first = not trouble
         view = view if is_first else await cluster.view()
         trouble = view.missing or _sync_trouble(cluster, view) or await _route_trouble(cluster)
+        trouble = trouble or await _stopped_units(cluster.attached)
         if trouble and is_first:
             progress(f"waiting for a healthy cluster: {trouble}")
         return trouble
@@ -85,6 +92,24 @@ async def _route_trouble(cluster: AttachedCluster) -> str:
     except (psycopg.Error, OSError) as error:
         return f"the clients' entry point does not reach the primary: {one_line(error)}"
     return ""
+
+
+async def _stopped_units(attached: AttachedSpec) -> str:
+    """Return which of the units that ran when the cluster was attached are not active, or ""."""
+
+    async def on_host(host: AttachedHost) -> list[str]:
+        try:
+            records = await ask(
+                attached.machine_access(host.name), _INACTIVE, filter(None, host.units.values())
+            )
+        except HostError as error:
+            return [error.message]
+        return [
+            f"{unit} is not active on {host.name} (systemctl start {unit})" for unit in records["inactive"]
+        ]
+
+    hosts = (host for host in attached.hosts if str(host.via).startswith(SSH))
+    return "; ".join(chain.from_iterable(await asyncio.gather(*map(on_host, hosts))))
 
 
 def _repair(cluster: AttachedCluster, view: ClusterView) -> str:

@@ -19,7 +19,7 @@ from outlast.plugins._stack.client_path import PROXIES
 from outlast.plugins.attached._assess import earlier
 from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
 from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
-from outlast.plugins.attached._assess.reading import RunningDeployment, read_deployment
+from outlast.plugins.attached._assess.reading import RunningDeployment, by_host, read_deployment
 from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
@@ -162,6 +162,9 @@ class InPlace(AttachedPlace):
         return replace(
             assessment,
             in_place=True,
+            review=tuple(
+                replace(item, file=by_host(item.file, self.request.store)) for item in assessment.review
+            ),
             findings=findings,
             recommendation=_untried(assessment.recommendation),
             compared_with=compared_with,

@@ -24,6 +24,7 @@ from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast.plugins.attached._assess.health import healthy_primary
+from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached._refusals import DrillRefusal, RefusalKind, drill_refusal
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec
@@ -75,7 +76,7 @@ class AttachedPlace:
 
     title = ""
     tries_fixes = False
-    overhead_s = 15.0
+    overhead_s = 20.0
 
     def __init__(
         self, lab: str, subject: AssessedCluster, names: Mapping[str, str], request: PlaceRequest
@@ -84,6 +85,7 @@ class AttachedPlace:
         self.subject = subject
         self.names = names
         self.request = request
+        self._sound_hosts: NodeHosts | None = None
         self._listed: list[tuple[ClusterSpec, Sequence[FailureMode | ExcludedFailure]]] = []
 
     def cluster(self) -> AttachedCluster:
@@ -156,12 +158,17 @@ class AttachedPlace:
     async def _drilled(self, drill: DrillSpec, run: PlacedRun) -> RunEnd:
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
+        cluster.sound_hosts = self._sound_hosts
         replay = "" if run.settings else self.replay(drill.name, run.seed)
         request = RunRequest(run.seed, replay, lab=self.lab, new_folder=partial(_new_folder, run.folder))
         async with cluster.reserve(faults=True):
             result = await run_drill(
                 cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request
             )
+        # Observing takes as long as a short drill, so it is repeated only where something was wrong.
+        hosts = cluster.node_hosts
+        if hosts and not hosts.unchecked and not any(problem.is_error for problem in hosts.problems):
+            self._sound_hosts = hosts
         return run_end_of(result.report())
 
     async def usable_primary(self) -> str:

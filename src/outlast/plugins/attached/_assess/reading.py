@@ -28,6 +28,7 @@ from outlast.plugins.attached._ssh.discovery import refresh_shared
 from outlast.plugins.attached.spec import AttachedSpec
 from outlast.systems.registry import system
 
+_HOSTS: Final = "hosts"
 _CHANGES_BY_ITSELF: Final = re.compile(
     r"(?m)^[ \t]*(#|primary_conninfo|primary_slot_name|recovery_target\w*).*|pw[0-9a-f]{30}|\b(md5)?[0-9a-f]{32}\b"
     r"|(?<=Basic )\S+"
@@ -65,17 +66,17 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
     if not attached.hosts or not all(host.via for host in attached.hosts):
         return await _translated(attached, "it was not attached with ssh://HOST,HOST")
     request.progress(f"reading {', '.join(host.name for host in attached.hosts)}")
-    directory = request.store / "hosts"
+    directory = request.store / _HOSTS
     accesses = [attached.machine_access(host.name) for host in attached.hosts]
     collected, _notes = await collect_hosts(accesses, directory)
     await refresh_shared(attached, collected, directory)
     try:
         spec = _as_deployed(directory, attached, request)
     except ConfigError as error:
-        return await _translated(attached, error.message.replace(f"{directory}/", ""))
+        return await _translated(attached, by_host(error.message, request.store))
     by_via = {host.via: host.name for host in attached.hosts}
     names = {host.name: by_via[host.live.access.via] for host in collected}
-    subject = AssessedCluster(spec, (), (attached.name,), partial(_changes_on_hosts, spec, directory))
+    subject = AssessedCluster(spec, (), (attached.name,), partial(_changes_on_hosts, spec, request.store))
     return RunningDeployment(subject, names, _digest_of_files(directory))
 
 
@@ -93,17 +94,21 @@ def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest)
 
 
 def _changes_on_hosts(
-    spec: ClusterSpec, directory: Path, settings: Mapping[str, object]
+    spec: ClusterSpec, store: Path, settings: Mapping[str, object]
 ) -> tuple[ConfigChange, ...]:
     """Return a fix whose files are named by their host and path, and not by the place of the copy."""
-
-    def named(text: str) -> str:
-        return text.replace(f"{relative_name(str(directory)).lstrip('/')}/", "")
-
     return tuple(
-        replace(change, file=named(change.file).lstrip("/"), diff=named(change.diff))
+        replace(change, file=by_host(change.file, store), diff=by_host(change.diff, store))
         for change in changes_of(spec, settings)
     )
+
+
+def by_host(text: str, store: Path) -> str:
+    """Return a text in which each collected file is named HOST/PATH, wherever the copy is."""
+    directory = store / _HOSTS
+    for name in (str(directory), relative_name(str(directory))):
+        text = re.sub(rf"(^|(?<=\s)|(?<=\b[ab]/))/?{re.escape(name.lstrip('/'))}/", "", text)
+    return text
 
 
 def _digest_of_files(directory: Path) -> str:
