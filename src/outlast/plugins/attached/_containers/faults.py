@@ -27,6 +27,8 @@ _ANY_PORT: Final = 9
 """Nothing listens there, so a machine that can be reached refuses the connection."""
 _VRRP_GROUP: Final = "224.0.0.18"
 _EXIT_S: Final = 5.0
+_STOP_S: Final = {"dcs_kill": 0, "service_stop": 2}
+"""A pooler may wait for its clients to leave, which the workload's never do."""
 
 
 class _ContainerFault(Fault):
@@ -106,22 +108,26 @@ class _SilentContainer(_ContainerFault):
 
 
 class _StoppedContainer(_ContainerFault):
-    """Stops a container with its own stop signal and grace period, or kills one of the DCS. It then stays down."""
+    """Stops a container with its own stop signal, or kills one of the DCS. It then stays down."""
+
+    async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
+        """Return when the container started, or "" if it is not running."""
+        state = (await self.machines.control.inspect(self.machines.containers[host].name))["State"]
+        return str(state["StartedAt"]) if state["Running"] else ""
 
     async def inject(self, host: str, injection: Injection) -> None:
-        name = self.machines.containers[host].name
-        await self.machines.control.docker(name, "kill" if self.name == "dcs_kill" else "stop")
-        await self.machines.control.docker(name, "wait")
+        await self.machines.stop(host, _STOP_S.get(self.name))
 
     async def proof(self, host: str, injection: Injection) -> Effect:
-        before, state = of_target(injection, "before", host), await self.machines.state(host)
-        return Effect(
-            (before, state) == ("running", "exited"), f"the container of {host} was {before}, and is {state}"
-        )
+        if not of_target(injection, "before", host):
+            return Effect(False, f"the container of {host} was not running")
+        state = await self.machines.state(host)
+        return Effect(state == "exited", f"the container of {host} is {state}")
 
     async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
-        if await self.machines.state(host) == "exited":
-            await self.machines.boot(host)
+        """Start the container, also if it is still on its way down."""
+        if await self.observe(host, {}) in ("", of_target(injection, "before", host)):
+            await self.machines.boot(host, stop_s=_STOP_S.get(self.name))
 
 
 class _SignalledProgram(_ContainerFault):

@@ -7,10 +7,16 @@ import json
 import signal
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
+from outlast.hosts.docker.daemon import TIMEOUT_S
 from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached._containers.programs import program_of
+from outlast.timeout_scaling import scaled
+
+_DOCKER_STOP_S: Final = 10
+_STOP_MAX_S: Final = 30
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,16 +79,23 @@ class ContainerMachines:
         pids = [process.pid for process in await self.processes(host, program)]
         await self.call(host, "send_signal", pids=pids, number=number)
 
-    async def boot(self, host: str, *, stop_s: int | None = None) -> None:
-        """Start a container at its former addresses. One that is running is stopped first.
+    async def stop(self, host: str, stop_s: int | None = None) -> None:
+        """Stop a container, which its restart policy then leaves alone.
 
         Args:
-            stop_s: How long it may take to stop before it is killed. The default is its ``stop_grace_period``.
+            stop_s: After how long it is killed. The default is its ``stop_grace_period``, up to ``_STOP_MAX_S``.
         """
-        container = self.containers[host]
+        name = self.containers[host].name
+        details = await self.control.inspect(name)
+        if stop_s is None:
+            stop_s = min(details["Config"].get("StopTimeout") or _DOCKER_STOP_S, _STOP_MAX_S)
+        if stop_s == 0 and details["State"]["Running"]:
+            await self.control.docker(name, "kill")
+        await self.control.docker(name, "stop", timeout=stop_s)
+        await self.control.docker(name, "wait", timeout=scaled(TIMEOUT_S))
+
+    async def boot(self, host: str, *, stop_s: int | None = None) -> None:
+        """Start a container at its former addresses. One that is running is stopped first, as by ``stop``."""
         async with self.control.addressing:
-            if stop_s == 0 and await self.state(host) in ("running", "paused"):
-                await self.control.docker(container.name, "kill")
-                await self.control.docker(container.name, "wait")
-            await self.control.docker(container.name, "stop", timeout=stop_s)
-            await self.control.boot(container.name, container.assigned)
+            await self.stop(host, stop_s)
+            await self.control.boot(self.containers[host].name, self.containers[host].assigned)
