@@ -26,7 +26,7 @@ from outlast.plugins._stack.collect.host import CollectedHost
 from outlast.plugins._stack.entry import entry_of
 from outlast.plugins.attached._ssh.logins import with_logins
 from outlast.plugins.attached._ssh.sharing import shared_services
-from outlast.plugins.attached._ssh.site import Site, SiteHost, read_site, site_of
+from outlast.plugins.attached._ssh.site import ObservedSite, SiteHost, read_site, site_of
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.attachment import amended, store
 from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
@@ -114,7 +114,7 @@ async def refresh_shared(spec: AttachedSpec, collected: Sequence[CollectedHost],
     store(lab_folder(spec.name), amended(spec, hosts=hosts))
 
 
-async def _host(site: Site, host: SiteHost) -> AttachedHost:
+async def _host(site: ObservedSite, host: SiteHost) -> AttachedHost:
     units = {service.fact.program: service.fact.unit for service in reversed(host.live.services)}
     if host.patroni:
         units |= {"patroni": host.patroni.unit.name, "postgres": ""}
@@ -159,7 +159,7 @@ async def _ssh_host_name(access: MachineAccess) -> str:
     return "".join(re.findall(r"(?m)^hostname (\S+)", settings)[:1])
 
 
-async def _entry(site: Site) -> str:
+async def _entry(site: ObservedSite) -> str:
     """Return the hosts and ports at which clients enter, as this machine must write them."""
     entry = conninfo_to_dict(entry_of(site.stack))
     names = str(entry["host"]).split(",")
@@ -168,7 +168,7 @@ async def _entry(site: Site) -> str:
     return make_conninfo("", host=",".join(places), port=entry["port"], **several)
 
 
-def _dcs(site: Site) -> list[str]:
+def _dcs(site: ObservedSite) -> list[str]:
     """Return the addresses and ports at which the nodes reach the DCS."""
     if site.patroni is None:
         return []

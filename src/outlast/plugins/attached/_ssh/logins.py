@@ -15,7 +15,7 @@ from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
 from outlast.plugins._deployment.services import running
 from outlast.plugins._stack.entry import application
 from outlast.plugins._stack.facts import logins
-from outlast.plugins.attached._ssh.site import Site
+from outlast.plugins.attached._ssh.site import ObservedSite
 from outlast.plugins.attached.attachment import amended
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
 from outlast.plugins.postgres.servers._any_encoding import open_connection
@@ -53,7 +53,7 @@ def stated_login() -> dict[str, str]:
     return stated
 
 
-async def with_logins(found: AttachedSpec, site: Site) -> AttachedSpec:
+async def with_logins(found: AttachedSpec, site: ObservedSite) -> AttachedSpec:
     """Return the spec with the first logins that work. Raises ClusterError if none reaches a server directly."""
     superuser = logins(site.stack)["superuser"][0]
     tried: list[tuple[str, _Login]] = []
@@ -93,7 +93,7 @@ async def with_logins(found: AttachedSpec, site: Site) -> AttachedSpec:
     )
 
 
-def _guesses(site: Site, superuser: str) -> list[tuple[str, str]]:
+def _guesses(site: ObservedSite, superuser: str) -> list[tuple[str, str]]:
     """Return roles with their databases: those of the application's sessions, the databases' owners, the superuser."""
     primary, stated = site.primary, stated_login()
     pairs: list[tuple[str, str]] = []
@@ -119,18 +119,18 @@ def _guesses(site: Site, superuser: str) -> list[tuple[str, str]]:
     return [*ordinary[:_GUESSES_MAX], (superuser, usual)]
 
 
-def _pooled_databases(site: Site) -> dict[str, str]:
+def _pooled_databases(site: ObservedSite) -> dict[str, str]:
     """Return the server's name for each database that PgBouncer lists, except those that are named for reads."""
     poolers = map(pgbouncer_of, running(site.stack, "pgbouncer"))
     listed = (database for pooler in poolers for database in pooler.databases.values())
     return {database.name: database.dbname for database in listed if not database.is_named_for_reads}
 
 
-def _server_name(site: Site, alias: str) -> str:
+def _server_name(site: ObservedSite, alias: str) -> str:
     return _pooled_databases(site).get(alias, alias)
 
 
-def _pooler_name(site: Site, database: str) -> str:
+def _pooler_name(site: ObservedSite, database: str) -> str:
     aliases = [alias for alias, real in _pooled_databases(site).items() if real == database]
     return database if database in aliases or not aliases else aliases[0]
 

@@ -18,7 +18,7 @@ from outlast.plugins._deployment.services import STORES, services_of
 from outlast.plugins._deployment.settings import dig
 from outlast.plugins._stack.entry import entry_of
 from outlast.plugins._stack.facts import statements
-from outlast.plugins.attached._ssh.site import Site, SiteHost
+from outlast.plugins.attached._ssh.site import ObservedSite, SiteHost
 from outlast.plugins.attached.spec import OBSERVED
 
 _SERVERS: Final = ("postgres", "patroni", "repmgrd")
@@ -34,7 +34,7 @@ record page services; get "$1/v1/catalog/services" "" ""
 """
 
 
-async def shared_services(site: Site, host: SiteHost) -> dict[str, str]:
+async def shared_services(site: ObservedSite, host: SiteHost) -> dict[str, str]:
     """Return the reason for each of a host's programs that serves, or may serve, something else."""
     reasons = dict(_other_servers(host))
     for program, name, port in _targets(host):
@@ -88,13 +88,13 @@ def _targets(host: SiteHost) -> Iterator[tuple[str, str, int | None]]:
         yield "keepalived", name, int(port)
 
 
-def _is_inside(site: Site, source: SiteHost, name: str, port: int | None) -> bool:
+def _is_inside(site: ObservedSite, source: SiteHost, name: str, port: int | None) -> bool:
     return any(
         _leads_inside(site, target, port, depth=len(_PROXIES)) for target in site.hosts_at(name, source)
     )
 
 
-def _leads_inside(site: Site, host: SiteHost, port: int | None, depth: int) -> bool:
+def _leads_inside(site: ObservedSite, host: SiteHost, port: int | None, depth: int) -> bool:
     """Return whether a port is a node's, or that of a service which serves only this cluster."""
     if host.port and port in (None, host.port):
         return True
@@ -115,7 +115,7 @@ def _leads_inside(site: Site, host: SiteHost, port: int | None, depth: int) -> b
     )
 
 
-def _other_routes(site: Site, host: SiteHost, reasons: dict[str, str]) -> str:
+def _other_routes(site: ObservedSite, host: SiteHost, reasons: dict[str, str]) -> str:
     """Return why a host's virtual addresses may carry another cluster's clients, or ""."""
     if behind := [program for program in (*_PROXIES, "postgres") if program in reasons]:
         return f"its addresses lead to {behind[0]}, which is shared"
@@ -127,7 +127,7 @@ def _other_routes(site: Site, host: SiteHost, reasons: dict[str, str]) -> str:
     return ""
 
 
-async def _other_keys(site: Site, store: LiveService) -> str:
+async def _other_keys(site: ObservedSite, store: LiveService) -> str:
     """Return why a member of a DCS may hold another user's data, or ""."""
     program, patroni = store.fact.program, site.patroni
     if patroni is None or not patroni.dcs_kind.startswith(program):

@@ -57,7 +57,7 @@ class SiteHost:
 
 
 @dataclass(eq=False)
-class Site:
+class ObservedSite:
     """The named hosts, in the user's order."""
 
     hosts: list[SiteHost]
@@ -123,7 +123,7 @@ class Site:
         yield from (f"keepalived's peer {peer}" for peer in sorted(peers) if not self.hosts_at(peer, node))
 
 
-async def read_site(accesses: Sequence[MachineAccess]) -> Site:
+async def read_site(accesses: Sequence[MachineAccess]) -> ObservedSite:
     """Observe the hosts. Raises HostError, ConfigError, or what ``site_of`` raises."""
     with TemporaryDirectory(prefix="outlast-attach-") as temporary:
         directory = Path(temporary, "hosts")
@@ -131,7 +131,7 @@ async def read_site(accesses: Sequence[MachineAccess]) -> Site:
         return site_of(collected, directory, [str(access.via) for access in accesses])
 
 
-def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> Site:
+def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> ObservedSite:
     """Return collected hosts in the order of ``vias``. Raises ClusterError unless most of them run one cluster."""
     stack = with_units(read_directory(str(directory)))
     files = {host.name: host for host in stack.hosts}
@@ -139,7 +139,7 @@ def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[
     hosts = [by_via[via] for via in vias]
     if not _find_patroni_nodes(hosts):
         _find_plain_nodes(hosts)
-    return Site(hosts, stack)
+    return ObservedSite(hosts, stack)
 
 
 def _find_patroni_nodes(hosts: Sequence[SiteHost]) -> bool:
