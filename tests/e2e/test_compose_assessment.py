@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from daemon import BASE_IMAGE, need_base_image
+from daemon import need_base_image
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(3000)]
 
@@ -24,7 +24,7 @@ def project(tmp_path: Path) -> Path:
 
 
 def assess(project: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    variables = {"BASE": BASE_IMAGE, "OUTLAST_STATE": str(project.parent / "state")}
+    variables = {"OUTLAST_STATE": str(project.parent / "state")}
     command = [sys.executable, "-m", "outlast", "assess", "--compose", "compose.yml", *options]
     return subprocess.run(
         command, cwd=project, env=os.environ | variables, capture_output=True, text=True, check=False
@@ -44,7 +44,7 @@ def test_a_whole_assessment_fails_the_project_and_patches_its_own_files(project:
     assert not still_fails["haproxy-kill"] and not still_fails["manager-hang"]
     subprocess.run(["patch", "-p1", "-i", report["patch_file"]], cwd=project, check=True)
     assert "synchronous_mode: true" in (project / "start.sh").read_text()
-    assert (project / "compose.yml").read_text().count("restart: unless-stopped") == 2
+    assert (project / "compose.yml").read_text().count("restart: unless-stopped") == 3
     stored = [path.read_bytes() for path in (project.parent / "state").rglob("*") if path.is_file()]
     assert not any(b"canary-" in content for content in [*stored, (done.stdout + done.stderr).encode()])
 

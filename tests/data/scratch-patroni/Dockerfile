@@ -1,5 +1,5 @@
-ARG BASE
-FROM ${BASE}
+FROM debian:bookworm-slim
+RUN command -v patroni || (apt-get update && apt-get install -y postgresql patroni python3-etcd etcd-server haproxy)
 COPY start.sh /start.sh
 USER postgres
-ENTRYPOINT ["sh", "/start.sh"]
+CMD ["sh", "/start.sh"]

@@ -158,6 +158,7 @@ class ProjectControl:
             await machine_image(),
             "create_container",
             entrypoint=argv,
+            environment={"PYTHONPATH": os.pathsep.join(map(str, code_folders()))},
             labels=labels,
             stop_signal="SIGKILL",
             host_config=config,
