@@ -530,7 +530,9 @@ class Assessor:
         if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
             self._request._on_verdict(assessment)
-        save_assessment(self._store, await asyncio.to_thread(self._patches.completed, assessment))
+        if self._place is None:  # a place would stand idle meanwhile, so its diffs are made once, at the end
+            assessment = await asyncio.to_thread(self._patches.completed, assessment)
+        save_assessment(self._store, assessment)
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +17,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
+from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
@@ -76,6 +77,7 @@ class AttachedServers(FeaturedServers):
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
         self.node_hosts: NodeHosts | None = None
         """What the guards have observed on the nodes' machines for the current run."""
+        self._run_notes: Mapping[str, JSON] = {}
         self.sound_hosts: NodeHosts | None = None
         """What an earlier run of the same assessment has observed there, if it found no error."""
 
@@ -230,7 +232,11 @@ class AttachedServers(FeaturedServers):
             if own := self.reached().clients if role is Role.PRIMARY else self.attached.clients:
                 params = {key: value for key, value in usual.items() if key not in ("host", "port")}
                 params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
-            dsn = make_conninfo(make_conninfo("", **params | options), target_session_attrs=wish)
+            dsn = make_conninfo("", **params | options)
+            # A discovered entry point is used as it is stated. PgBouncer can go on telling new clients that a
+            # promoted server is a standby, which stops only those that ask for a primary.
+            if not (own and self.attached.hosts and role is Role.PRIMARY):
+                dsn = make_conninfo(dsn, target_session_attrs=wish)
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))
         return tuple(routes)
 

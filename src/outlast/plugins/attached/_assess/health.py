@@ -22,7 +22,7 @@ from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_li
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import ClusterView
 from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast.timeout_scaling import scaled, unscaled
 
 HEALTH_TIMEOUT_S: Final = 120.0
 _INACTIVE: Final = 'for unit; do systemctl is-active --quiet "$unit" || record inactive "$unit"; done'
@@ -50,7 +50,7 @@ async def healthy_primary(
         return trouble
 
     try:
-        await wait_for(unmet, timeout_s, "a healthy cluster")
+        await wait_for(unmet, unscaled(timeout_s), "a healthy cluster")
     except ClusterError as error:
         states = ", ".join(f"{node.name} is {node.state}" for node in view.nodes)
         raise PlaceUnusableError(
@@ -88,10 +88,12 @@ async def _route_trouble(cluster: AttachedCluster) -> str:
     dsn = cluster.routes()[0].dsn
     try:
         async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
-            await fetch_within(client, "SELECT 1", scaled(LOOK_TIMEOUT_S))
+            ((is_standby,),) = await fetch_within(
+                client, "SELECT pg_is_in_recovery()", scaled(LOOK_TIMEOUT_S)
+            )
     except (psycopg.Error, OSError) as error:
         return f"the clients' entry point does not reach the primary: {one_line(error)}"
-    return ""
+    return "the clients' entry point leads to a standby" if is_standby else ""
 
 
 async def _stopped_units(attached: AttachedSpec) -> str:

@@ -24,12 +24,14 @@ from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
 from outlast.systems.assessment import FailureMode
+from outlast.systems.registry import system
 
 _SAFE: Final = (
     *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
     *("process_kill", "process_pause", "service_stop", "switchover"),
 )
 """A hook for any other fault does not add that to the list."""
+_KEY_RULE: Final = "patroni-overwrites-leader-key"
 _FIRST_CHECK_S: Final = 10.0
 _NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
 
@@ -118,11 +120,21 @@ class InPlace(AttachedPlace):
         if not _is_safe(failure):
             return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
         steps = failure.drill.timeline
+        if any(step.fault == "host_frozen" for step in steps) and self._takes_leader_key_back():
+            reason = (
+                f"a resumed primary could take the leader key back ({_KEY_RULE}), and its standbys would need a "
+                "rebuild; upgrade Patroni, or test this in a lab"
+            )
+            return ExcludedFailure(failure, reason, shortens_list=True)
         hits_route = any(step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
         if hits_route and not cluster.attached.clients:
             reason = "the clients would connect directly to the nodes; set `clients` in the cluster file"
             return ExcludedFailure(failure, reason, shortens_list=True)
         return super().exclusion(failure, cluster)
+
+    def _takes_leader_key_back(self) -> bool:
+        spec = self.subject.spec
+        return any(item.rule == _KEY_RULE for item in system(spec.system)._review(spec) or ())
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Add what only the hosts' files would have put on the list."""

@@ -18,9 +18,10 @@ from outlast.experiments.campaigns.executor import run_end
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference
+from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history.assessment import Assessment, UntestedItem
 from outlast.plugins._stack.failures import StackFailures
-from outlast.plugins._stack.section import SYSTEM
+from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast.plugins.attached._assess.health import healthy_primary
@@ -159,6 +160,8 @@ class AttachedPlace:
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
         cluster.sound_hosts = self._sound_hosts
+        if run.spec.system == SYSTEM:  # the causes depend on the settings
+            cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
         replay = "" if run.settings else self.replay(drill.name, run.seed)
         request = RunRequest(run.seed, replay, lab=self.lab, new_folder=partial(_new_folder, run.folder))
         async with cluster.reserve(faults=True):
