@@ -31,6 +31,7 @@ postgresql:
   listen: 0.0.0.0:5432
   bin_dir: /usr/lib/postgresql/15/bin
   data_dir: /var/lib/postgresql/shop
+  parameters: {unix_socket_directories: /tmp}
   authentication:
     superuser: {username: postgres, password: example}
     replication: {username: replicator, password: example}
@@ -83,8 +84,10 @@ def test_nothing_is_left(moment: str, number: signal.Signals, tmp_path: Path) ->
             assert assessment.poll() is None
             assessment.send_signal(number)
             assessment.wait(300)
-        finally:
-            assessment.kill()
+        except BaseException:
+            assessment.terminate()  # it then removes the copy itself
+            assessment.wait(300)
+            raise
     if number == signal.SIGKILL:
         assert resources(name)
         down = outlast("down", "--lab", name)
