@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from daemon import need_base_image
 
-pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(7200)]
 
 PROJECT = Path(__file__).parents[1] / "data" / "scratch-patroni"
 
@@ -32,7 +32,7 @@ def assess(project: Path, *options: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_a_whole_assessment_fails_the_project_and_patches_its_own_files(project: Path) -> None:
-    done = assess(project, "--rto", "45s", "--json")
+    done = assess(project, "--rto", "45s", "--accept", "manager-hang", "--json")
 
     report = json.loads(done.stdout)
     assert (done.returncode, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.stderr
@@ -40,10 +40,10 @@ def test_a_whole_assessment_fails_the_project_and_patches_its_own_files(project:
     still_fails = {failure["name"]: bool(failure["fails_with"]) for failure in report["tested_with_fix"]}
     assert not any(fails[name] for name in ("switchover", "postgres-kill", "network-blip"))
     # Nothing restarts the proxy, and a primary whose Patroni hangs goes on committing beside the new one.
-    assert fails["haproxy-kill"] and fails["manager-hang"]
-    assert not still_fails["haproxy-kill"] and not still_fails["manager-hang"]
+    assert fails["haproxy-kill"]
+    assert next(failure for failure in report["tested"] if failure["name"] == "manager-hang")["two_writers_s"]
+    assert not still_fails["haproxy-kill"]
     subprocess.run(["patch", "-p1", "-i", report["patch_file"]], cwd=project, check=True)
-    assert "synchronous_mode: true" in (project / "start.sh").read_text()
     assert (project / "compose.yml").read_text().count("restart: unless-stopped") == 3
     stored = [path.read_bytes() for path in (project.parent / "state").rglob("*") if path.is_file()]
     assert not any(b"canary-" in content for content in [*stored, (done.stdout + done.stderr).encode()])

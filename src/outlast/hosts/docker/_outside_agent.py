@@ -29,7 +29,7 @@ _FILE_BYTES_MAX: Final = 4 << 20
 def processes(init: int) -> list[dict[str, object]]:
     """Describe the container's live processes. Source: proc_pid_stat(5)."""
     found: list[dict[str, object]] = []
-    for folder in Path(f"/proc/{init}/root/proc").glob("[0-9]*"):
+    for folder in (_root(init) / "proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # it has just exited
             name, _, rest = (folder / "stat").read_text(errors="replace").partition("(")[2].rpartition(")")
             state, parent, *fields = rest.split()
@@ -52,12 +52,12 @@ def send_signal(init: int, pids: list[int], number: int) -> None:
     """Signal processes by their pids in the container. A process's directory in /proc serves as its pidfd."""
     for pid in pids:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            syscalls.pidfd_send_signal(os.open(f"/proc/{init}/root/proc/{pid}", os.O_DIRECTORY), number)
+            syscalls.pidfd_send_signal(os.open(_root(init) / "proc" / str(pid), os.O_DIRECTORY), number)
 
 
 def read(init: int, patterns: list[str]) -> dict[str, str]:
     """Return the text of the files that match some patterns. Links are followed inside the container."""
-    os.chroot(f"/proc/{init}/root")
+    os.chroot(_root(init))
     os.chdir("/")
     texts = {}
     for path in (Path(match) for pattern in patterns for match in glob.glob(pattern)):  # noqa: PTH207
@@ -84,6 +84,10 @@ def responding(init: int, places: list[tuple[str, int]], timeout_s: float) -> li
     with ThreadPoolExecutor(len(places) + 1) as threads:
         results = threads.map(lambda place: remote_agent.knock(*place, timeout_s, asks=False), places)
         return [place for place, result in zip(places, results, strict=True) if result != "silent"]
+
+
+def _root(init: int) -> Path:
+    return Path("/proc", str(init), "root")
 
 
 def _enter_network(init: int) -> None:

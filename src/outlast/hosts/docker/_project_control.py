@@ -23,9 +23,10 @@ from outlast.hosts.docker import container
 from outlast.hosts.docker.compose import PROJECT
 from outlast.hosts.docker.daemon import ask
 from outlast.hosts.docker.image import machine_image, mounts, shared_folders
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 _AGENT: Final = "outlast.hosts.docker._outside_agent"
+_COMMAND_S: Final = 90.0
 _PLACEHOLDERS_MAX: Final = 32
 
 
@@ -115,7 +116,10 @@ class ProjectControl:
             workdir=process.directory,
             environment=variables,
         )
-        output = await self.docker(made["Id"], "exec_start")
+        try:
+            output = await asyncio.wait_for(self.docker(made["Id"], "exec_start"), scaled(_COMMAND_S))
+        except TimeoutError:
+            raise HostError(f"{name}: {argv[0]} did not finish within {scaled(_COMMAND_S):g} s") from None
         return (await self.docker(made["Id"], "exec_inspect"))["ExitCode"], output.decode(errors="replace")
 
     async def boot(self, name: str, addresses: Mapping[str, str]) -> None:

@@ -42,7 +42,7 @@ def deployed_spec(
     of_units = [
         item.rule
         for item in review_files([str(top)])
-        if f"{UNITS}/" in item.file and item.line != COMMAND_LINE
+        if f"{UNITS}/" in item.file and (item.line != COMMAND_LINE or item.rule.startswith("unit-"))
     ]
     stated = {
         "entry": entry or _application_entry(ClusterSpec(**document), found),

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Final
 
 from outlast._secrets import redacted_command
 from outlast.config import ClusterSpec
@@ -26,7 +27,7 @@ from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
 
-_REDEPLOY = (
+_REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. Then rebuild and recreate each changed container, standbys first: "
     "docker compose up -d --build --no-deps SERVICE"
 )

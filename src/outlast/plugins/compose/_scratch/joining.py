@@ -129,22 +129,36 @@ def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping
         raise UnavailableError("no container of the project keeps running")
     for container in sorted(containers, key=lambda container: not container.has_failed):
         programs, wanted = container.programs, list(expected.get(container.host, ()))
-        if "pg_autoctl" in programs:
-            raise UnavailableError(
-                "--compose does not support pg_auto_failover",
-                hint="run outlast assess on the Compose file without --compose, to test a translation",
-            )
-        if container.state != "running" and (wanted or container.resembles(members)):
+        if programs:
+            _require_support(container)
+        is_twin = container.is_twin_of(members)
+        if container.state != "running" and (wanted or is_twin or container.resembles(members)):
             raise NotJoinedError(f"the container of {container.host} is {container.state}", container)
         wanted += ["postgres"] if programs.keys() & {"patroni", "repmgrd"} else []
         if lacking := [program for program in wanted if program not in programs]:
             raise NotJoinedError(f"{container.host} has not started {lacking[0]}", container)
-        if not programs and container.is_twin_of(members):
+        if not programs and is_twin:
             raise NotJoinedError(f"{container.host} is still in its entrypoint", container)
     if not any("postgres" in member.programs for member in members):
         waiting = [container for container in containers if container.state != "done"]
         culprit = min(waiting, key=lambda container: (not container.has_failed, bool(container.programs)))
         raise NotJoinedError("no container runs PostgreSQL", culprit)
+
+
+def _require_support(member: SurveyedContainer) -> None:
+    """Raise UnavailableError for a container that cannot be tested."""
+    if "pg_autoctl" in member.programs:
+        raise UnavailableError(
+            "--compose does not support pg_auto_failover",
+            hint="run outlast assess on the Compose file without --compose, to test a translation",
+        )
+    if member.details["HostConfig"]["NetworkMode"].startswith(("container:", "none")):
+        raise UnavailableError(f"{member.host} has no address of its own, so it cannot fail on its own")
+    if any(endpoint["GlobalIPv6Address"] for endpoint in member.networks.values()):
+        raise UnavailableError(
+            f"{member.host} has an IPv6 address, and Outlast can cut only IPv4 between containers",
+            hint="set enable_ipv6: false in an override file",
+        )
 
 
 async def _joined(

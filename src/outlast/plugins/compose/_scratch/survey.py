@@ -80,7 +80,7 @@ class SurveyedContainer:
     def has_failed(self) -> bool:
         """Whether it is down, and unlikely to come up by itself."""
         keeps_crashing = self.state == "restarting" and self.details["RestartCount"] >= _RESTARTS_MAX
-        return keeps_crashing or self.state in ("exited", "dead")
+        return keeps_crashing or self.state in ("exited", "done", "dead")
 
     def resembles(self, members: Sequence[SurveyedContainer]) -> bool:
         """Return whether its image or its name suggests that it belongs to the cluster."""
@@ -91,7 +91,7 @@ class SurveyedContainer:
 
     def is_twin_of(self, members: Sequence[SurveyedContainer]) -> bool:
         """Return whether it has the image and the command of a member, and so must become one."""
-        return self.state != "done" and any(self._recipe == member._recipe for member in members)
+        return any(self._recipe == member._recipe for member in members)
 
     @property
     def _recipe(self) -> tuple[object, ...]:
