@@ -1,1 +1,0 @@
-"""Assessments whose drills run on an attached lab."""
