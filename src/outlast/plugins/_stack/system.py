@@ -341,7 +341,7 @@ def _role_skips_standbys(spec: ClusterSpec, symptom: ObservedSymptom) -> bool:
     """Return whether commits did not wait for a standby although the servers' files say that they do."""
     if "synchronous_commit-off" not in symptom.causes:
         return False
-    return manager_system(spec).replication_mode(effective_spec(spec)).waits
+    return bool(manager_system(spec).replication_mode(effective_spec(spec)).waits)
 
 
 def _correction(rule: str) -> Remedy:
