@@ -81,8 +81,8 @@ _CORRECTION_COSTS = {
 }
 """By the name that a rule of the review shares with a cause."""
 _ROLE_COMMIT_ADVICE = (
-    "The clients' role or database lowers synchronous_commit; psql's \\drds shows where. Reset it with ALTER ROLE or "
-    "ALTER DATABASE, and remove it from any script that sets it. Commits then wait for a standby."
+    "The clients' role or database lowers synchronous_commit (psql's \\drds shows that), or one node's own file does. "
+    "Reset it there, and remove it from any script that sets it. Commits then wait for a standby."
 )
 
 

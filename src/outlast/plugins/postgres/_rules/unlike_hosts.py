@@ -120,7 +120,7 @@ def _differences(pooler: PgbouncerConfig, other: PgbouncerConfig) -> Iterator[tu
     summary="{node} refuses clients that {other} admits at {line}",
     consequence="Those clients cannot connect while {node} is the primary.",
     correction="Give every node that rule, or remove it if no client needs it.",
-    source='PostgreSQL\'s manual, "The pg_hba.conf File": replication does not copy that file',
+    source='PostgreSQL\'s manual, "The pg_hba.conf File"',
     example=RuleExample(
         cluster="by host",
         files="db1/etc/patroni/patroni.yml",
