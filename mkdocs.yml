@@ -42,6 +42,8 @@ nav:
       - guides/driver-settings.md
   - Your running cluster:
       - guides/existing-cluster.md
+      - guides/compose.md
+      - guides/in-place.md
       - guides/kubernetes.md
   - More guides:
       - guides/ready-made-labs.md

@@ -337,6 +337,7 @@ def test_a_node_that_vanishes_during_a_fault_is_reported(
     staging: Staging, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("outlast.hosts.attached.transport.ANSWER_TIMEOUT_S", 3.0)
+    monkeypatch.setattr("outlast.plugins.attached.machines.BOOT_S", 1.0)
     host = staging.ours.lab.hosts[staging.spare()]
     with (
         api.attached(staging.file()) as cluster,

@@ -88,7 +88,7 @@ async def test_the_servers_behind_pgpool_are_found_and_the_load_goes_through_it(
 
 
 @skips.needs("pgbouncer", "haproxy")
-async def test_a_load_goes_through_a_pooler_only_when_that_leads_into_our_schema() -> None:
+async def test_a_load_goes_through_a_pooler_and_stays_in_its_schema() -> None:
     spec = with_route(load_cluster("streaming"), "pgbouncer")
     async with lifecycle.temporary(spec, "theirs", print, keep=False) as up:
         laptop, primary = await laptop_beside(up.cluster), spec.nodes[0]
@@ -100,7 +100,9 @@ async def test_a_load_goes_through_a_pooler_only_when_that_leads_into_our_schema
             file.write(f"clients: {route(up.cluster, 'pgbouncer', Role.PRIMARY).dsn}\n")
         await outlast_on(laptop, "attach", found["file"], "--allow=load")
         load = ("load", "append", "--duration=2s", "--rate=20/s")
-        assert "cannot be confined" in (await outlast_on(laptop, *load))["error"]["message"]
+        assert (await outlast_on(laptop, *load))["verdict"] == "pass"
+        unconfined = await outlast_on(laptop, "load", "pgbench", "--duration=2s")
+        assert "cannot be confined" in unconfined["error"]["message"]
         await rows(up.cluster, primary.name, f"ALTER ROLE {spec.user} SET search_path = outlast_load")
         pooled = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
         await rows(up.cluster, primary.name, pooled, [spec.user])

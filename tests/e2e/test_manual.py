@@ -44,7 +44,7 @@ from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.base import Cluster
 from raftlog.testing.local_cluster import LocalCluster
 
-WITH_SERVERS = ("check-a-history", "existing-cluster", "kubernetes", "monitoring")
+WITH_SERVERS = ("check-a-history", "existing-cluster", "in-place", "kubernetes", "monitoring")
 """Guides that address the reader's own servers. Each has a test that starts them."""
 SELF_CONTAINED = {name: page for name, page in GUIDES.items() if name not in WITH_SERVERS}
 WITH_OFFLINE_COMMANDS = [page for page in (README, *GUIDES.values()) if any(map(is_offline, commands(page)))]

@@ -16,7 +16,7 @@ _DECLINED: Final[set[str]] = set()
 
 async def confirm(question: str) -> bool:
     """Return whether the user answers yes. False without a terminal, and when no answer comes in time."""
-    if question in _DECLINED or not _is_in_foreground():
+    if question in _DECLINED or not can_ask():
         return False
     sys.stderr.write(f"{literal(question[0].upper() + question[1:])} [y/N] ")
     sys.stderr.flush()
@@ -34,7 +34,7 @@ async def confirm(question: str) -> bool:
     return False
 
 
-def _is_in_foreground() -> bool:
+def can_ask() -> bool:
     """Return whether this process can read from a terminal. A background job that tried would be stopped."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False

@@ -17,7 +17,7 @@ from outlast.errors import ConfigError, HostError
 from outlast.hosts import runtimes
 from outlast.hosts.docker.endpoint import selection_kept
 from outlast.hosts.residue import find_residue, take_census
-from outlast.hosts.state import STARTED_PROJECT, labs_folder, state_folder
+from outlast.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT, labs_folder, state_folder
 from outlast.timeout_scaling import scaled_deadline_ns
 
 GONE_TIMEOUT_S: Final = 5.0
@@ -61,6 +61,10 @@ async def take_down(name: str) -> Removal:
 
         of_project, left = await undo_start(folder)
         removed = [*of_project, f"directory {folder}"]
+    if (folder / SCRATCH_PROJECT).exists():
+        from outlast.hosts.docker._scratch import remove
+
+        removed = [*await remove(folder), f"directory {folder}"]
     await lab.destroy()
     left += await lab.leftovers()
     residue = find_residue(census)

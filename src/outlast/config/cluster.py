@@ -138,9 +138,14 @@ def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
     entries = _members(value, traits_of(store).node_prefix if store else "dcs", DCS_MAX)
     if store and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
         raise ValueError(f"must have 1, 3, 5 or 7 members, got {len(entries)}")
-    if entries and not store and "system" in info.data and not _traits(info).runs_user_files:
+    if entries and not store and "system" in info.data and not _has_user_hosts(info.data["system"]):
         raise ValueError(f"{info.data['system']} does not use a DCS")
     return entries
+
+
+def _has_user_hosts(system: str) -> bool:
+    """Return whether the user decides the addresses, and which programs share a host."""
+    return is_adopted(system) or traits_of(system).runs_user_files
 
 
 def _services(value: object, info: ValidationInfo) -> object:
@@ -320,7 +325,7 @@ class ClusterSpec(Sectioned):
 
     def __post_init__(self) -> None:
         located = self._located()
-        _check_names([one for one in located if one[0][0] != "dcs" or not self.traits.runs_user_files])
+        _check_names([one for one in located if one[0][0] != "dcs" or not _has_user_hosts(self.system)])
         _check_roles(self.nodes)
         _check_sync(self)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
@@ -355,7 +360,7 @@ class ClusterSpec(Sectioned):
                 raise PluginError(f"the section {key} of {self.system} conflicts with a built-in setting")
             if check := SECTIONS[key].check:
                 check(self)
-        if is_adopted(self.system) or self.traits.runs_user_files:
+        if _has_user_hosts(self.system):
             return  # Outlast does not assign the addresses or ports of such a cluster
         check_addresses(self.subnet, located)
         ports = collect_ports(self.ports, located)

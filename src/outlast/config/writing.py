@@ -60,8 +60,8 @@ def written(spec: ClusterSpec) -> str:
     return _yaml_text(dict(ordered), spec.sections if spec.traits.runs_user_files else ())
 
 
-def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
-    """Return the text of an equivalent drill file that embeds the cluster as a preset plus the differing settings."""
+def written_drill(drill: DrillSpec, cluster: ClusterSpec | None) -> str:
+    """Return the text of an equivalent drill file that embeds any cluster as a preset plus the differing settings."""
     drill = with_late_heals_at_end(drill)
     plainest = to_document(DrillSpec(name=drill.name))
     document = {
@@ -77,7 +77,7 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
             cast("Any", document)["workload"][name]["timeouts"] = {
                 key: value or NONE for key, value in load.timeouts.items()
             }
-    return yaml_text({**document, "cluster": _as_needs(cluster)})
+    return yaml_text(document if cluster is None else {**document, "cluster": _as_needs(cluster)})
 
 
 def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:

@@ -152,6 +152,8 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     needs_servers: bool = False
     _destroys: tuple[FeatureKind, ...] = ()
     """The kinds of feature that it destroys on purpose, and that need not work afterwards."""
+    _heal_wait_s: float = 0.0
+    """How long healing may wait for a machine that is rebooting."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return the reason why the fault cannot be injected into this cluster, or None if it can.
@@ -214,6 +216,10 @@ class Fault(MayBeUnavailable[Cluster], ABC):
             return End(Ending.COMPLETED, "")
         effect = await self.effective(cluster, injection)
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
+
+    def _end_found_by_healing(self, injection: Injection) -> End | None:
+        """Return how the fault had ended by itself, if only ``heal`` could find that out."""
+        return None
 
     @abstractmethod
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

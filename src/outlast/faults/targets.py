@@ -12,7 +12,7 @@ from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
 from outlast.history.history import JSON
-from outlast.systems._sealed_hosts import HasSealedHosts
+from outlast.systems._sealed_hosts import HasEntryHost, HasSealedHosts
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
 
 
@@ -74,7 +74,7 @@ async def _resolve_one(
             )
             return _some((leader,) if leader else (), target)
     if target == _ENTRY_HOST:
-        holder = await cluster.entry_host() if isinstance(cluster, HasSealedHosts) else None
+        holder = await cluster.entry_host() if isinstance(cluster, HasEntryHost) else None
         return _some((holder,) if holder else (), target)
     view = await cluster.view()
     if target == "primary":

@@ -28,7 +28,7 @@ SYMBOLIC: Final[Mapping[str, tuple[Scope, str]]] = {
     WATCHDOG_STANDBY: (Scope.SERVICE, "a balancer that is a watchdog standby"),
     _ENTRY_HOST: (
         Scope.SERVICE,
-        "the host that has the clients' address now, where your files run as written",
+        "the host that has the clients' address now, where your files run as written or the hosts are attached",
     ),
     "client": (Scope.CLIENT, "the host that runs the workload"),
 }

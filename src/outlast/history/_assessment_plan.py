@@ -30,9 +30,16 @@ class PlannedFailure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AssessmentPlan:
-    """The failures that an assessment would test, the most dangerous first, and what it would not test."""
+    """The failures that an assessment would test, in their order, and what it would not test.
+
+    Attributes:
+        place: Where they would happen, or "" for labs.
+        excluded: The failures whose absence rules out a pass, each with what would let it run.
+    """
 
     cluster: str
     objectives: RecoveryObjectives
     failures: tuple[PlannedFailure, ...]
     not_tested: tuple[UntestedItem, ...]
+    place: str = ""
+    excluded: tuple[UntestedItem, ...] = ()

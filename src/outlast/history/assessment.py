@@ -207,10 +207,16 @@ class Assessment:
         unobserved: What the labs had to assume about the user's hosts.
         assumed: What the labs did for the cluster in place of the user's own means, such as restarting a service.
         only: The names of the failures that ``--only`` selected.
-        not_selected: The names of the others. If there are any, the verdict is never ``pass``, and no fix is verified.
+        not_selected: The names of the others, and of those that permissions exclude. If there
+            are any, the verdict is never ``pass``, and no fix is verified.
         selected_verdict: The verdict on the selected failures alone, or None if none was left out.
         accepted: The names of the failures that ``--accept`` accepted.
         simulated_with_fix: Whether the simulation and its drills used the recommended change.
+        place: Where the failures happened, or "" for labs.
+        in_place: Whether they happened on the user's own cluster, where no fix can be tried.
+        stopped: The state that the cluster was left in and how to repair it, or "" if it needs no repair.
+        tested_before: The results of the same cluster before its configuration last changed.
+        compared_with: The directory of the assessment that has those results.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -225,7 +231,7 @@ class Assessment:
     warnings: tuple[str, ...] = ()
     recommendation: TriedRemedy | None = None
     sources: tuple[str, ...] = ()
-    ended: Literal["complete", "budget", "interrupted"] = "complete"
+    ended: Literal["complete", "budget", "interrupted", "stopped"] = "complete"
     started: str = ""
     duration_s: float = 0.0
     differences: tuple[LabDifference, ...] = ()
@@ -241,3 +247,8 @@ class Assessment:
     simulated_with_fix: bool = False
     selected_verdict: Literal["pass", "fail", "unknown"] | None = None
     assumed: tuple[str, ...] = ()
+    place: str = ""
+    in_place: bool = False
+    stopped: str = ""
+    tested_before: tuple[TestedFailure, ...] = ()
+    compared_with: str = ""

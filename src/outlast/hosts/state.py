@@ -29,6 +29,9 @@ STARTED_PROJECT: Final = "compose.json"
 ``down`` removes the project only if this file exists.
 """
 
+SCRATCH_PROJECT: Final = "scratch.json"
+"""A file in an attached lab's directory, which records that the lab is a scratch copy of a Compose project."""
+
 
 def _base(name: str, xdg: str, default: str) -> Path:
     chosen = variable(name)

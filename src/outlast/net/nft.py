@@ -8,6 +8,7 @@ Sources: linux/netfilter/nf_tables.h; libnftnl for the layouts.
 
 from __future__ import annotations
 
+import ipaddress
 import struct
 from collections.abc import Iterable, Sequence
 from typing import Final
@@ -16,12 +17,14 @@ from outlast.net.netlink import NLM_F_APPEND, NLM_F_CREATE, NetlinkMessage, attr
 
 FAMILY_INET: Final = 1
 FAMILY_IPV4: Final = 2
+FAMILY_ARP: Final = 3
 FAMILY_NETDEV: Final = 5
 FAMILY_BRIDGE: Final = 7
 
 HOOK_PREROUTING: Final = 0
 HOOK_FORWARD: Final = 2
 HOOK_POSTROUTING: Final = 4
+HOOK_ARP_OUT: Final = 1
 HOOK_EGRESS: Final = 1  # a per-device hook, in FAMILY_NETDEV
 
 _SUBSYSTEM: Final = 10
@@ -35,10 +38,13 @@ _LINK_HEADER, _NETWORK_HEADER, _TRANSPORT_HEADER = 0, 1, 2
 _META_PROTOCOL, _META_PRIORITY, _META_MARK, _META_IIF, _META_OIF, _META_TRANSPORT = 1, 2, 3, 4, 5, 16
 _NUMGEN_RANDOM: Final = 1
 _HOST_TO_NETWORK: Final = 1
-_DROP: Final = 0
+_DROP, _ACCEPT = 0, 1
+_META_FAMILY: Final = 15
+_FAMILY_IPV6: Final = 10
 _ETHERTYPE_IPV4: Final = b"\x08\x00"
 _MULTICAST_MAC: Final = b"\x01\x00\x5e"
 _TCP: Final = b"\x06"
+_ICMPV6: Final = b"\x3a"
 _FLAG_FIN, _FLAG_PSH = 0x01, 0x08
 _PLAIN_ACK_BYTES_MAX: Final = 80  # 20 for the IP header, 20 for the TCP header, 40 for TCP options
 _MARK_OF_DUPLICATE: Final = 0x48464450  # "HFDP"; a mark is cleared when a packet leaves its namespace
@@ -128,6 +134,30 @@ def addresses_in(name: str, number_in_batch: int) -> list[Expression]:
     return [_payload(_NETWORK_HEADER, 12, 8), _lookup(name, number_in_batch)]
 
 
+def address_is(address: str, *, source: bool) -> list[Expression]:
+    """Match packets with this IPv4 or IPv6 source or destination address."""
+    packed = ipaddress.ip_address(address).packed
+    family, offset = (FAMILY_IPV4, 12) if len(packed) == 4 else (_FAMILY_IPV6, 8)
+    field = _payload(_NETWORK_HEADER, offset if source else offset + len(packed), len(packed))
+    return [_meta(_META_FAMILY), _compare(_EQUAL, bytes([family])), field, _compare(_EQUAL, packed)]
+
+
+def arp_between(sender: str, target: str) -> list[Expression]:
+    """Match the ARP requests and replies in which one IPv4 address speaks to another."""
+    return [
+        _payload(_NETWORK_HEADER, 14, 4),
+        _compare(_EQUAL, ipaddress.IPv4Address(sender).packed),
+        _payload(_NETWORK_HEADER, 24, 4),
+        _compare(_EQUAL, ipaddress.IPv4Address(target).packed),
+    ]
+
+
+def is_icmpv6(kind: int) -> list[Expression]:
+    """Match ICMPv6 messages of one type."""
+    protocol = [_meta(_META_TRANSPORT), _compare(_EQUAL, _ICMPV6)]
+    return [*protocol, _payload(_TRANSPORT_HEADER, 0, 1), _compare(_EQUAL, bytes([kind]))]
+
+
 def macs_in(name: str, number_in_batch: int) -> list[Expression]:
     """Match frames whose concatenated destination and source MAC addresses (12 bytes) are in a set."""
     return [_payload(_LINK_HEADER, 0, 12), _lookup(name, number_in_batch)]
@@ -215,8 +245,12 @@ def multicast_between(in_index: int, out_index: int) -> list[Expression]:
 
 def drop() -> list[Expression]:
     """Drop the packet."""
-    verdict = nested(2, nested(2, number(1, _DROP)))
-    return [_expression("immediate", number(1, _VERDICT_REGISTER) + verdict)]
+    return _verdict(_DROP)
+
+
+def accept() -> list[Expression]:
+    """Skip the rest of the chain."""
+    return _verdict(_ACCEPT)
 
 
 def set_priority(value: int) -> list[Expression]:
@@ -249,6 +283,10 @@ def queue(queue: int, *, native: bool) -> list[Expression]:
 
 
 # Helpers
+
+
+def _verdict(code: int) -> list[Expression]:
+    return [_expression("immediate", number(1, _VERDICT_REGISTER) + nested(2, nested(2, number(1, code))))]
 
 
 def _set_meta(key: int, value: int) -> list[Expression]:

@@ -41,7 +41,10 @@ TABLE: Final = "outlast"
 HTB_MAJOR: Final = 1
 ANY_SERVER: Final = "*"
 """A wildcard address that stands for any other machine that listens on one of a rule's ports."""
-_TRANSPORTS_WITH_PORTS: Final = (b"\x06", b"\x11")
+_TCP: Final = b"\x06"
+_TRANSPORTS_WITH_PORTS: Final = (_TCP, b"\x11")
+_VRRP_GROUP: Final = "224.0.0.18"
+_NEIGHBOUR_DISCOVERY: Final = (135, 136)
 _CHAIN: Final = "packets"
 _RECEIVED: Final = "received"
 _SENT: Final = "sent"
@@ -206,37 +209,74 @@ def cable_table(*, plugged: bool) -> list[NetlinkMessage]:
     return table.messages()
 
 
-def cut_table(name: str, rules: Sequence[Rule], address: str, *, owned: bool = False) -> list[NetlinkMessage]:
+def cut_table(
+    name: str,
+    rules: Sequence[Rule],
+    address: str,
+    *,
+    owned: bool = False,
+    virtual: Collection[str] | None = None,
+    open_ports: Collection[int] = (),
+    callers: Sequence[tuple[str, int]] = (),
+) -> list[NetlinkMessage]:
     """Return the batch that partitions one machine from its peers, without changing anything on the peers.
 
     The machine drops the matching packets that it sends as well as those that it receives. A peer may be
-    ``ANY_SERVER``. For ``owned``, see ``nft.new_table``.
+    ``ANY_SERVER``. For ``owned``, see ``nft.new_table``; for the last two arguments, ``silence_table``.
+
+    Args:
+        virtual: The addresses that move between the machines. If given, a cut of all traffic also covers them,
+            the machine's other addresses, and VRRP's multicast.
     """
     table = _Table(nft.FAMILY_IPV4, name, owned=owned)
     for chain, hook, end in ((_SENT, nft.HOOK_POSTROUTING, 0), (_RECEIVED, nft.HOOK_PREROUTING, 1)):
+        comes = chain == _RECEIVED
         table.chain(chain, hook, _BEFORE_ROUTING)
+        table.spare(chain, open_ports, callers)
         for rule in rules:
             own = [pair for pair in pairs(rule) if pair[end] == address]
             for matched in table.match(rule, [pair for pair in own if ANY_SERVER not in pair]):
                 table.add(chain, [*matched, *nft.drop()])
             if any(ANY_SERVER in pair for pair in own):
-                for matched in table.match_servers(rule, comes=chain == _RECEIVED):
+                for matched in table.match_servers(rule, comes=comes):
                     table.add(chain, [*matched, *nft.drop()])
+        cut = (pair for rule in rules if _is_plain_cut(rule) for pair in pairs(rule))
+        peers = {pair[1 - end] for pair in cut if pair[end] == address}
+        if peers and virtual is not None:
+            far_ends = [nft.address_is(peer, source=comes) for peer in sorted({*peers, *virtual})]
+            for matched in (*far_ends, nft.address_is(_VRRP_GROUP, source=False)):
+                table.add(chain, [*nft.crosses_cable(comes=comes), *matched, *nft.drop()])
     return table.messages()
 
 
-def silence_table(name: str, open_ports: Collection[int]) -> list[NetlinkMessage]:
-    """Return the batch that drops a machine's TCP and UDP traffic, except on its local ports ``open_ports``.
+def silence_table(
+    name: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]] = ()
+) -> list[NetlinkMessage]:
+    """Return the batch that drops all of a machine's IPv4 and IPv6 traffic, except TCP on its ``open_ports``.
 
-    It covers both IPv4 and IPv6. Loopback traffic is not affected.
+    Loopback traffic is not affected.
+
+    Args:
+        callers: If given, only these addresses and ports can use ``open_ports``. Port 0 stands for any.
     """
     table = _Table(nft.FAMILY_INET, name)
-    ports = table._set([struct.pack(">H", port) for port in sorted(open_ports)])
-    transport = nft.transport_in(*table._set(_TRANSPORTS_WITH_PORTS))
     for chain, hook, comes in ((_SENT, nft.HOOK_POSTROUTING, False), (_RECEIVED, nft.HOOK_PREROUTING, True)):
         table.chain(chain, hook, _BEFORE_ROUTING)
-        other_port = nft.port_in(*ports, source=not comes, inside=False)
-        table.add(chain, [*nft.crosses_cable(comes=comes), *transport, *other_port, *nft.drop()])
+        table.spare(chain, open_ports, callers)
+        if any(":" in address for address, _port in callers):
+            for kind in _NEIGHBOUR_DISCOVERY:
+                table.add(chain, [*nft.is_icmpv6(kind), *nft.accept()])
+        table.add(chain, [*nft.crosses_cable(comes=comes), *nft.drop()])
+    return table.messages()
+
+
+def arp_silence_table(name: str, spared: Collection[Pair]) -> list[NetlinkMessage]:
+    """Return the batch that keeps a machine from sending ARP, except between these IPv4 addresses."""
+    table = _Table(nft.FAMILY_ARP, name)
+    table.chain(_SENT, nft.HOOK_ARP_OUT, 0)
+    for sender, target in spared:
+        table.add(_SENT, [*nft.arp_between(sender, target), *nft.accept()])
+    table.add(_SENT, nft.drop())
     return table.messages()
 
 
@@ -338,8 +378,21 @@ class _Table:
 
     def add(self, chain: str, expressions: Sequence[nft.Expression]) -> None:
         """Append a rule to a chain."""
-        sort = [] if self.family in (nft.FAMILY_IPV4, nft.FAMILY_INET) else nft.is_ipv4()
+        sort = nft.is_ipv4() if self.family in (nft.FAMILY_BRIDGE, nft.FAMILY_NETDEV) else []
         self._rules.append(nft.new_rule(self.family, self.name, chain, [*sort, *expressions]))
+
+    def spare(self, chain: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]]) -> None:
+        """Accept the TCP connections to some local ports. See ``silence_table``."""
+        if not open_ports:
+            return
+        comes = chain == _RECEIVED
+        ports = self._set([struct.pack(">H", port) for port in sorted(open_ports)])
+        local = [*nft.transport_in(*self._set([_TCP])), *nft.port_in(*ports, source=not comes)]
+        for address, port in callers or [("", 0)]:
+            far = nft.address_is(address, source=comes) if address else []
+            if port:
+                far += nft.port_in(*self._set([struct.pack(">H", port)]), source=comes)
+            self.add(chain, [*local, *far, *nft.accept()])
 
     def link(self, way: Sequence[Pair]) -> list[nft.Expression]:
         """Match the packets of any of these (source, destination) pairs."""

@@ -46,7 +46,7 @@ async def collect_logs(
         ]
 
     lines: list[RunLogEntry] = []
-    for node in cluster.spec.nodes:
+    for node in cluster.spec.members():
         found = await asyncio.to_thread(folded_lines, cluster, node.name, start_ns, now_ns(), faults)
         lines += bounded(found, LINES_MAX, f"log lines from {node.name}")
     events = bounded(collected.events, EVENTS_MAX, "events")

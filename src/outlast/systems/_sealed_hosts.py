@@ -15,7 +15,16 @@ SHUTDOWN_S: Final = 300.0
 
 
 @runtime_checkable
-class HasSealedHosts(Protocol):
+class HasEntryHost(Protocol):
+    """Resolves the target ``entry-host``."""
+
+    async def entry_host(self) -> str | None:
+        """Return the host that has the address to which clients connect first, or None if none has it."""
+        ...
+
+
+@runtime_checkable
+class HasSealedHosts(HasEntryHost, Protocol):
     """Each host has its own root, process ids and service manager, and may run several programs."""
 
     def services(self, host: str) -> Collection[str]:
@@ -44,10 +53,6 @@ class HasSealedHosts(Protocol):
 
     async def dcs_leader(self) -> str | None:
         """Return the host that leads the DCS. Raises ClusterError if no member answers."""
-        ...
-
-    async def entry_host(self) -> str | None:
-        """Return the host that has the address to which clients connect first, or None if none has it."""
         ...
 
     async def stop_services(self, host: str, timeout_s: float, *, keeps_dcs: bool = False) -> None:

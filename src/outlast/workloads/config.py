@@ -67,6 +67,7 @@ class WorkerConfig:
         probe_period_s: The probe's pause after a commit.
         probe_timeout_s: The connect timeout that the user set, or 0.
         probe_table: The table to which the probe writes.
+        schema: The schema that statements must name for each table, or "" to rely on the search path.
     """
 
     name: str
@@ -106,6 +107,7 @@ class WorkerConfig:
     probe_period_s: float = 1.0
     probe_timeout_s: float = 0.0
     probe_table: str = "outlast_connections"
+    schema: str = ""
 
     @property
     def processes(self) -> int:

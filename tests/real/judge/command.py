@@ -35,6 +35,9 @@ class Invocation:
         self._process = process
         self._output = output
 
+    def send(self, number: signal.Signals) -> None:
+        self._process.send_signal(number)
+
     def reply(self, timeout_s: float) -> Reply:
         code = self._process.wait(timeout_s)
         out, err = ((self._output / name).read_text() for name in ("out", "err"))

@@ -176,6 +176,7 @@ CASES = {
     "puppet": ({"manifests/init.pp": "class patroni {}\n", "templates/a.erb": TEMPLATE}, "puppet", ANY_HOST),
     "salt": ({"db/init.sls": "patroni:\n  pkg.installed\n"}, "salt", ANY_HOST),
     "terraform": ({"main.tf": "# nodes\n", "node.tftpl": TEMPLATE}, "terraform", ANY_HOST),
+    "nix": ({"db.nix": "{ services.patroni.enable = true; }\n"}, "nix", ANY_HOST),
     "jinja": ({"patroni.yml.j2": TEMPLATE}, "template", ANY_HOST),
     "envsubst": (
         {"patroni.yml.in": TEMPLATE.replace("{{ ", "${").replace(" }}", "}")},
@@ -266,6 +267,23 @@ def test_every_command_refuses_a_playbook_with_the_same_next_step(command, sourc
     done = outlast_in_process(*command.split(), source)
     assert (done.code, done.err.splitlines()[-1].strip()) == (64, COLLECT)
     assert "s3cret" not in done.err
+
+
+@pytest.mark.parametrize(
+    "case", ["playbook", "script", "terraform", "nix", "compose that cannot be translated"]
+)
+def test_a_refusal_first_offers_to_test_what_the_deployer_builds(case):
+    write(Path(), CASES[case][0])
+    done = outlast_in_process("assess", ".")
+    command = next(line for line in done.err.splitlines() if line.startswith("  "))
+    expected = ["--compose", "compose.yml"] if "compose" in case else ["staging", "--in-place"]
+    assert (done.code, parsed_by_outlast(command)[-1]) == (64, ["assess", *expected])
+
+
+@pytest.mark.parametrize(("case", "way"), [("compose", "--compose compose.yml"), ("autobase", "--in-place")])
+def test_a_translation_begins_by_naming_the_way_to_test_the_real_thing(case, way):
+    write(Path(), files := CASES[case][0])
+    assert way in " ".join(outlast_in_process("assess", *files, "--dry-run").err.split())
 
 
 def test_each_inventory_gets_a_command_and_no_directory_is_overwritten():

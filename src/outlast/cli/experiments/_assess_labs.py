@@ -29,7 +29,7 @@ from outlast.history.assessment import RecoveryObjectives
 from outlast.history.documents import document_of
 from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import assumptions, read_assessed
-from outlast.plugins._stack.next_steps import naming_next_steps
+from outlast.plugins._stack.next_steps import instead_of_translating, naming_next_steps
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.assessment._plan import print_plan
@@ -49,6 +49,12 @@ async def assess_in_labs(
         subject = await read_assessed(
             sources, stated, format_=options.format_, translate=options.translate, ignore=options.ignore
         )
+    if (
+        subject.spec.system != SYSTEM
+        and not options.translate
+        and (advice := instead_of_translating(sources))
+    ):
+        warn(advice)
     _warn_of_unused_options(options, subject.spec, is_reviewed=review is not None)
     if review and subject.spec.system == SYSTEM:  # --set stack.ignore also turns rules off
         review = tuple(item for item in review if item.rule not in facts_of(subject.spec).get("ignore", ()))
@@ -66,11 +72,11 @@ async def assess_in_labs(
         started_ns=started_ns,
         review=review,
         _selection=FailureSelection(only=options.only, accepted=options.accept, skipped=options.skip),
-        _may_run_over=not _is_budget_stated(),
+        _may_run_over=not is_budget_stated(),
         _on_verdict=partial(progress.show_verdict, as_json=options.as_json),
     )
     if options.dry_run:
-        return _show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
+        return show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
     if is_local:
         request = await with_programs(request, progress)
     where = local_labs(subject.spec, options.jobs) if is_local else executors(options.executor, options.jobs)
@@ -95,7 +101,8 @@ async def assess_in_labs(
     return INTERRUPTED if assessment.ended == "interrupted" else code
 
 
-def _show_plan(plan: AssessmentPlan, *, as_json: bool) -> int:
+def show_plan(plan: AssessmentPlan, *, as_json: bool) -> int:
+    """Print what an assessment would run, and return the exit status."""
     if as_json:
         print_json(document_of(plan))
     else:
@@ -113,7 +120,8 @@ def _warn_of_unused_options(options: AssessOptions, spec: ClusterSpec, *, is_rev
             warn(f"--skip {name} names none of this cluster's standard failures")
 
 
-def _is_budget_stated() -> bool:
+def is_budget_stated() -> bool:
+    """Return whether the user gave --budget."""
     return click.get_current_context().get_parameter_source("budget") is not ParameterSource.DEFAULT
 
 
@@ -121,7 +129,7 @@ def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
     stated = given(
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),
-        ("--budget", f"{options.budget:g}s" if _is_budget_stated() else None),
+        ("--budget", f"{options.budget:g}s" if is_budget_stated() else None),
         ("--nodes", str(options.nodes) if options.nodes else None),
         ("--cluster", options.cluster),
         ("--format", options.format_),

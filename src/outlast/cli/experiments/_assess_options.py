@@ -31,3 +31,8 @@ class AssessOptions(RunOptions):
     only: tuple[str, ...] = ()
     accept: tuple[str, ...] = ()
     dry_run: bool = False
+    in_place: bool = False
+    yes: bool = False
+    resume: bool = False
+    compose: tuple[str, ...] = ()
+    allow_network: bool = False

@@ -46,7 +46,7 @@ class AssessProgress:
             print_early_verdict(OUT, assessment)
 
     @contextlib.asynccontextmanager
-    async def table(self, assessor: Assessor, labs: Executor) -> AsyncIterator[None]:
+    async def table(self, assessor: Assessor, labs: Executor | None) -> AsyncIterator[None]:
         """On a terminal, show the table instead of the messages for the duration of a ``with`` block."""
         if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
             yield

@@ -51,6 +51,9 @@ _NOT_FOR_A_REVIEW: Final = (
     "format_",
     "translate",
     "dry_run",
+    "in_place",
+    "compose",
+    "allow_network",
 )
 """These would change what is reviewed, or promise a file. All other options only steer labs, and get a warning."""
 
@@ -93,6 +96,23 @@ _NOT_FOR_A_REVIEW: Final = (
         help="Test and show these failures, but do not let them fail the assessment or call for a fix.",
     ),
     click.option("--dry-run", is_flag=True, help="List the failures and their limits, and start nothing."),
+    click.option(
+        "--in-place",
+        is_flag=True,
+        help="Break the attached cluster itself, as far as you have allowed, instead of a copy. Asks first.",
+    ),
+    click.option("--yes", is_flag=True, help="With --in-place: start without asking."),
+    click.option(
+        "--resume", is_flag=True, help="With --in-place: go on with the last assessment of this cluster."
+    ),
+    click.option(
+        "--compose",
+        multiple=True,
+        type=click.Path(dir_okay=False),
+        metavar="FILE",
+        help="Build and test a scratch copy of this Compose project on Docker. Repeat it for override files.",
+    ),
+    click.option("--allow-network", is_flag=True, help="With --compose: give the copy a route out."),
     click.option(
         "--no-simulate",
         is_flag=True,
@@ -160,17 +180,21 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     """Review your configuration, test its failures in a lab, and verify one fix for all findings.
 
     Pass your configuration files (any format that ``outlast import`` reads), a cluster file, a preset or an attached
-    cluster. All experiments run on local copies of the configuration. Press Ctrl-C to stop early and see the findings
-    so far. Add -v for the full report.
+    cluster. All experiments run on local copies of the configuration, unless you add --in-place. Press Ctrl-C to stop
+    early and see the findings so far. Add -v for the full report.
     """
     started_ns = now_ns()
-    if not sources:
+    if not sources and not options.compose:
         raise ConfigError(
             "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
             hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
         )
     objectives = read_objectives(options.rto, options.rpo)
-    _check_outputs(sources, options.html_file, options.junit_file)
+    if not options.in_place and (options.yes or options.resume):
+        raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
+    if options.allow_network and not options.compose:
+        raise ConfigError("requires --compose", key="--allow-network")
+    _check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
     require_rules(options.ignore, "--ignore")
     if options.sarif_file:
         check_sarif_file(options.sarif_file, sources)
@@ -183,6 +207,10 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         return _review_only(sources, options)
     if options.dry_run and (options.html_file or options.junit_file or options.sarif_file):
         raise ConfigError("writes no report", key="--dry-run", hint="omit --html, --junit and --sarif")
+    if options.in_place or options.compose:
+        from outlast.cli.experiments._assess_place import assess_at_place  # here: it loads psycopg
+
+        return await assess_at_place(sources, options, objectives)
     review = _first_review(sources, options)
     from outlast.cli.experiments._assess_labs import (
         assess_in_labs,  # here: a review starts much sooner without it

@@ -24,7 +24,8 @@ allow_option = click.option(
     "--allow",
     multiple=True,
     metavar="WHAT",
-    help="Actions to allow on an existing cluster: load, switchover, faults=NAME,…",
+    help="Actions to allow on an existing cluster: load, switchover, faults=NAME,…, faults=all, shared=HOST, "
+    "other-writers",
 )
 
 

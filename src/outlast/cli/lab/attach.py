@@ -9,14 +9,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
+from psycopg.conninfo import make_conninfo
 
+from outlast.cli.console import Reporter
 from outlast.cli.experiments.by_dsn import allow_option
 from outlast.cli.lab.node_lines import headline, print_nodes
 from outlast.cli.options import OutputFile, json_option, lab_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.config.document import read_document
+from outlast.config.serialise import to_document
 from outlast.errors import ClusterError, ConfigError
+from outlast.hosts.attached.transport import SSH, MachineAccess
 from outlast.plugins.attached.api_tls import TLS_KEYS, ApiTls
 from outlast.plugins.attached.attachment import amended, as_observed, over_ssh, read_file, write_file
 from outlast.plugins.attached.attachment import attach as write_down
@@ -66,6 +70,13 @@ def _kubernetes_options(command: Callable[..., Any]) -> Callable[..., Any]:
     metavar="USER",
     help="Connect to each node's machine over SSH as USER. Uses sudo unless USER is root.",
 )
+@click.option("--sudo", is_flag=True, help="With ssh://: use sudo, which must not ask for a password.")
+@click.option(
+    "--ssh-config",
+    type=click.Path(exists=True, dir_okay=False),
+    metavar="FILE",
+    help="With ssh://: use this file instead of ~/.ssh/config.",
+)
 @click.option(
     "--api-ca", metavar="FILE", help="CA certificate for verifying the cluster manager's HTTPS API."
 )
@@ -92,24 +103,28 @@ async def attach(
     ssh: str | None,
     output: str | None,
     as_json: bool,
-    **flags: str | None,
+    **flags: Any,
 ) -> int:
     """Attach an existing cluster, so that other commands can use it with --lab.
 
     Access is read-only unless you grant more with --allow.
 
-    DSN is a libpq connection string without a password. URL is the address of Patroni's REST API. You can pass both
-    for the same cluster. For a cluster in Kubernetes, use k8s://NAMESPACE/CLUSTER. The discovered configuration is
-    saved to a file, which you can edit and attach again.
+    With ssh://HOST,HOST,…, Outlast finds everything on the hosts themselves. DSN is a libpq connection string without
+    a password. URL is the address of Patroni's REST API. You can pass both for the same cluster. For a cluster in
+    Kubernetes, use k8s://NAMESPACE/CLUSTER. The discovered configuration is saved to a file, which you can edit and
+    attach again.
     """
     allow = parse_grants(allow)
     if bool(sources) == bool(compose):
         raise click.UsageError("specify the cluster either as a DSN, URL, file or lab, or with --compose")
     tls = ApiTls(*(flags[key] or "" for key in TLS_KEYS)).relative_to(Path.cwd())
     options = _platform_options(sources, flags, ssh)
-    known = None if compose else _known(sources)
+    accesses = _ssh_hosts(sources, flags, ssh)
+    known = None if compose or accesses else _known(sources)
     file = None
-    if known is None:
+    if accesses:
+        known, file = await _from_hosts(accesses, name, tls, output, allow, quiet=as_json)
+    elif known is None:
         files: list[Path] = []
 
         def earlier(lab: str) -> AttachedSpec | None:
@@ -148,6 +163,48 @@ async def attach(
         )
     await _report(cluster, file, as_json=as_json)
     return 0
+
+
+def _ssh_hosts(sources: Sequence[str], flags: Mapping[str, Any], ssh: str | None) -> list[MachineAccess]:
+    """Return the hosts of ssh:// URLs. Raises ConfigError for an option that does not apply to the sources."""
+    sudo, config = flags["sudo"], flags["ssh_config"]
+    if not any(source.startswith(SSH) for source in sources):
+        if sudo or config:
+            raise ConfigError(
+                f"can be used only with {SSH}HOST,HOST,…",
+                key="--sudo" if sudo else "--ssh-config",
+                hint="otherwise, set sudo and ssh_options in the cluster file",
+            )
+        return []
+    if ssh is not None:
+        raise ConfigError(f"cannot be used with {SSH}", key="--ssh", hint=f"write {SSH}{ssh}@HOST,HOST,…")
+    # imported lazily: only this source needs the readers of configuration files
+    from outlast.plugins.attached._ssh.discovery import hosts_in
+
+    options = ("-oConnectTimeout=15", *(("-F", str(Path(config).absolute())) if config else ()))
+    return [MachineAccess(via, sudo=sudo, ssh_options=options) for via in hosts_in(sources)]
+
+
+async def _from_hosts(
+    accesses: Sequence[MachineAccess],
+    name: str | None,
+    tls: ApiTls,
+    output: str | None,
+    allow: Sequence[str],
+    *,
+    quiet: bool,
+) -> tuple[AttachedSpec, Path]:
+    """Discover the cluster on some hosts, and return it with its file."""
+    from outlast.plugins.attached._ssh.discovery import discover_hosts
+    from outlast.plugins.attached._ssh.logins import stated_login
+
+    with Reporter("attach") as progress:
+        progress(f"reading {len(accesses)} hosts")
+        found = await discover_hosts(accesses, name, tls)
+    amended(found, allow=allow)  # rejects invalid permissions before a file is written
+    file = Path(output or f"{found.name}.yaml")
+    stated = StatedOptions([make_conninfo("", **stated_login())], bool(name), ssh=True)
+    return await _stored(file, found, stated, quiet=quiet), file
 
 
 def _platform_options(
@@ -201,6 +258,8 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
                 "primary": view.primary,
                 "nodes": nodes,
                 "allow": allowed,
+                "clients": cluster.attached.clients,
+                "hosts": to_document(cluster.attached)["hosts"],
                 "sync": cluster.sync.mode,
                 "sync_standbys": cluster.sync.standbys,
                 "sync_strict": cluster.sync.strict,
@@ -210,12 +269,26 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
         return
     say(headline(view, cluster))
     print_nodes(view.nodes)
+    _print_hosts(cluster.attached)
     say(f"version: {version}")
     say(f"sync: {cluster.sync}")
     say(
         f"manager: {cluster.attached.manager_name}; allowed: reading"
         + "".join(f", {act}" for act in cluster.attached.allow)
     )
+
+
+def _print_hosts(attached: AttachedSpec) -> None:
+    for host in attached.hosts:
+        say(f"host {host.name}: {', '.join(host.units)}")
+        for program, reason in host.shared.items():
+            say(f"  {program} counts as shared ({reason})")
+        if host.shared and not attached.allows(f"shared={host.name}"):
+            say(f"  faults leave these and the host alone, unless you add --allow shared={host.name}")
+    if attached.hosts:
+        source = ", with the password in Patroni's configuration" if attached.borrows_password else ""
+        say(f"clients: {attached.clients or 'all nodes'}")
+        say(f"probes: {attached.user or 'the default user'} in {attached.database}{source}")
 
 
 def _is_file(source: str) -> bool:

@@ -11,7 +11,7 @@ from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.clusters.removal import take_down
 from outlast.errors import ConfigError
-from outlast.hosts.state import STARTED_PROJECT
+from outlast.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -55,7 +55,8 @@ async def down(lab: str | None, everything: bool, as_json: bool) -> int:
 
 
 def _is_ours(name: str) -> bool:
-    return not lookup.is_attached(name) or (lookup.lab_folder(name) / STARTED_PROJECT).exists()
+    records = (lookup.lab_folder(name) / record for record in (STARTED_PROJECT, SCRATCH_PROJECT))
+    return not lookup.is_attached(name) or any(record.exists() for record in records)
 
 
 COMMANDS: Final = (down,)

@@ -40,19 +40,19 @@ class FixRound:
         if self.cases or self.refused:
             return
         settings, lead = self.remedy.settings, before[0]
-        selection = lead._selection
+        selection, place = lead._selection, lead.experiment._place
 
         def remedied(experiment: Experiment, more: Settings) -> Experiment:
             return lead._remedied(experiment, {**settings, **more})
 
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
         for spec in [one.experiment.spec for one in trials.values() if isinstance(one, Trial)][:1]:
-            for failure in (one for one in _failures_of(spec) if one.drill.name not in trials):
+            for failure in (one for one in _failures_of(spec, place) if one.drill.name not in trials):
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue
                 try:
                     trials[failure.drill.name] = Trial(
-                        experiment_of(failure, spec, lead.objectives.rto_s), settings
+                        experiment_of(failure, spec, lead.objectives.rto_s, place), settings
                     )
                 except (ConfigError, UnavailableError) as error:
                     trials[failure.drill.name] = error.message

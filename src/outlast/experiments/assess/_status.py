@@ -32,7 +32,9 @@ def label_of(trial: Trial) -> str:
     return trial.experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
 
 
-def statuses(cases: Sequence[FailureCase], estimates: Estimates, labs: Executor) -> Iterator[TrialStatus]:
+def statuses(
+    cases: Sequence[FailureCase], estimates: Estimates, labs: Executor | None
+) -> Iterator[TrialStatus]:
     """Yield a row for each failure of the list, without and with the fix, and for each suspect that has started."""
     fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
     for case in (*cases, *fixed):

@@ -7,6 +7,7 @@ import contextlib
 import json
 import math
 import os
+import secrets
 import shutil
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
@@ -27,6 +28,7 @@ from outlast.experiments.assess import result, suspects
 from outlast.experiments.assess._fix import cannot_start, failing, listed, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess._patch_writer import CORRECTIONS, PatchWriter
+from outlast.experiments.assess._place import AssessedPlace, ExcludedFailure, PlacedRun, PlaceUnusableError
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
@@ -83,6 +85,7 @@ class AssessmentRequest:
         review: That of the user's files, if it was made already.
         _on_verdict: Gets the results so far, once, if the verdict is known while work remains.
         _may_run_over: Whether the list and its fix may take up to ``_OVERTIME_S`` longer than the budget.
+        _place: Runs the failures instead of labs.
     """
 
     spec: ClusterSpec
@@ -99,6 +102,7 @@ class AssessmentRequest:
     _selection: FailureSelection = field(default_factory=FailureSelection)
     _may_run_over: bool = False
     _on_verdict: Callable[[Assessment], None] = lambda _assessment: None
+    _place: AssessedPlace | None = None
 
 
 async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
@@ -130,13 +134,20 @@ class Assessor:
         self._request, self._progress = request, progress
         self._spec = spec = system(request.spec.system)._unrepaired(_on_free_ports(request.spec))
         self._started = timestamp()
-        self._estimates = Estimates(OVERHEAD_S + system(spec.system)._extra_start_s)
+        self._place = place = request._place
+        self._estimates = Estimates(
+            place.overhead_s if place else OVERHEAD_S + system(spec.system)._extra_start_s
+        )
+        self._excluded: list[ExcludedFailure] = []
+        self._stopped = ""
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
         self._lacks_failure = False
-        self._simulates = request.simulate and not request._selection.only
+        self._simulates = request.simulate and not request._selection.only and place is None
         unsimulated = "the assessment ended before it" if self._simulates else "the simulation was turned off"
-        self._proposals = suspects.Proposals(not_tested=[UntestedItem(suspects.WHAT, unsimulated)])
+        self._proposals = suspects.Proposals(
+            not_tested=[] if place else [UntestedItem(suspects.WHAT, unsimulated)]
+        )
         self._activity = ""
         self._has_told_verdict = False
         self._deadline_s = math.inf
@@ -144,9 +155,11 @@ class Assessor:
         self._files = _DrillFiles(self._store)
         self._patches = PatchWriter(request.changes)
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
-        check_spec(spec)
+        self._selection = request._selection
         self._not_selected: list[FailureMode] = []
-        self._add_selected(system(spec.system).failures(spec))
+        if place is None:
+            check_spec(spec)
+        self._add_selected(self._allowed_at(place) if place else system(spec.system).failures(spec))
         if not self._cases and self._refused:
             raise UnavailableError(
                 f"none of the failure scenarios can be tested on this cluster: {self._refused[0].reason}"
@@ -170,13 +183,13 @@ class Assessor:
                 hint=f"set --budget to at least {least_s}s; the default is 10m",
             )
 
-    async def run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
+    async def run(self, store: Path, labs: Executor | None, simulations: Executor | None) -> Assessment:
         """Run to the end, and store the result. When cancelled, remove every lab and return the findings so far.
 
         Args:
             store: An empty directory.
             labs: Runs drills, and stores them below ``store / "runs"``.
-            simulations: Runs the batches of the simulation.
+            simulations: Runs the batches of the simulation. Both are None if the request has a place.
         """
         self._store, self._files = store, _DrillFiles(store)
         with in_use(store):
@@ -185,15 +198,15 @@ class Assessor:
             finally:
                 self._files.remove_secrets()
 
-    async def _run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
+    async def _run(self, store: Path, labs: Executor | None, simulations: Executor | None) -> Assessment:
         (store / "drills").mkdir()
         (store / "cluster.yaml").write_text(written(self._spec))
         ended: result.Ended
         try:
             await self._checkpoint()
-            await self._run_trials(labs)
-            ended = "complete" if self._is_complete else "budget"
-            if self._simulates and self._is_complete:
+            await (self._run_trials(labs) if labs else self._run_in_turn())
+            ended = "complete" if self._is_complete else "stopped" if self._stopped else "budget"
+            if self._simulates and self._is_complete and labs and simulations:
                 await self._simulate(simulations)
                 if any(case.suspicion for case in self._cases):
                     await self._run_trials(labs)
@@ -224,11 +237,35 @@ class Assessor:
             cluster=_described(self._spec),
             objectives=self._request.objectives,
             failures=tuple(failures),
-            not_tested=(*self._refused, *self._untestable),
+            not_tested=(*self._refused, *self._excluded_items(shortening=False), *self._untestable),
+            place=self._place.title if self._place else "",
+            excluded=tuple(self._excluded_items(shortening=True)),
         )
 
+    def _allowed_at(self, place: AssessedPlace) -> list[FailureMode]:
+        """Return the failures that a place runs, and note the others. Raises ConfigError if one of those is named."""
+        failures, selection = place.failures(self._spec), self._selection
+        excluded = [failure for failure in failures if isinstance(failure, ExcludedFailure)]
+        for left in excluded:
+            for option, names in (("--only", selection.only), ("--accept", selection.accepted)):
+                if left.failure.drill.name in names:
+                    raise ConfigError(
+                        f"{left.failure.drill.name} cannot be tested: {left.reason}", key=option
+                    )
+        self._excluded = excluded
+        skipped = [left.failure.drill.name for left in excluded if left.shortens_list]
+        self._selection = replace(selection, skipped=(*selection.skipped, *skipped))
+        if len(excluded) == len(failures) > 0:
+            lines = [f"{left.failure.drill.name}: {left.reason}" for left in excluded if left.shortens_list]
+            raise UnavailableError(f"no failure can be tested {place.title}", hint="\n".join(lines) or None)
+        return [failure for failure in failures if isinstance(failure, FailureMode)]
+
+    def _excluded_items(self, *, shortening: bool) -> list[UntestedItem]:
+        excluded = (left for left in self._excluded if left.shortens_list == shortening)
+        return [UntestedItem(left.failure.drill.title, left.reason) for left in excluded]
+
     def _add_selected(self, failures: Sequence[FailureMode]) -> None:
-        selection = self._request._selection
+        selection = self._selection
         selection.check_names(failures)
         for failure in failures:
             if not selection.selects(failure.drill.name):
@@ -240,11 +277,11 @@ class Assessor:
 
     def _add(self, failure: FailureMode) -> str:
         """Add a failure, or else list it as not tested and return the reason."""
-        objectives, selection = self._request.objectives, self._request._selection
+        objectives, selection = self._request.objectives, self._selection
         try:
             if failure.drill.name in selection.skipped:
                 raise UnavailableError("it was skipped")
-            experiment = experiment_of(failure, self._spec, objectives.rto_s)
+            experiment = experiment_of(failure, self._spec, objectives.rto_s, self._place)
         except (ConfigError, UnavailableError) as error:
             self._refused.append(UntestedItem(failure.drill.title or failure.drill.name, error.message))
             self._lacks_failure = True
@@ -263,6 +300,8 @@ class Assessor:
     @cached_property
     def _untestable(self) -> Sequence[UntestedItem]:
         """What the list leaves out. Every checkpoint needs it, and it is slow to derive."""
+        if self._place:
+            return self._place.untested(self._spec)
         return system(self._spec.system).untested_failures(self._spec)
 
     @property
@@ -293,12 +332,14 @@ class Assessor:
         self._report(activity)
 
     def _headline(self) -> str:
+        if math.isinf(self._budget_s):
+            return f"{_clock(self._elapsed_s)} elapsed"
         left = _clock(max(0.0, min(self._budget_s, self._deadline_s) - self._elapsed_s))
         return "; ".join(
             filter(None, [f"{_clock(self._elapsed_s)} elapsed, at most {left} left", self._activity])
         )
 
-    def _statuses(self, labs: Executor) -> list[TrialStatus]:
+    def _statuses(self, labs: Executor | None) -> list[TrialStatus]:
         return list(statuses(self._cases, self._estimates, labs))
 
     async def _simulate(self, executor: Executor) -> None:
@@ -389,13 +430,35 @@ class Assessor:
                 self._announce("stopping the runs in progress")
                 await _ended(running)
 
+    async def _run_in_turn(self) -> None:
+        """Run the trials at the request's place. Nothing else is computed during a run, which shares this process."""
+        assert self._place is not None
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None if math.isinf(self._left_s) else self._left_s):
+                    while trial := next_trial(self._cases, self._estimates, self._left_s, 1):
+                        trial.is_running, trial._started_ns = True, now_ns()
+                        await self._run_trial(trial, None)
+                        await self._checkpoint()
+        except PlaceUnusableError as error:
+            self._stop(error)
+        finally:
+            try:
+                if not self._stopped:
+                    await self._place.leave()
+            except PlaceUnusableError as error:
+                self._stop(error)
+
+    def _stop(self, error: PlaceUnusableError) -> None:
+        self._stopped = f"{error.message}; {error.hint}" if error.hint else error.message
+
     def _next(self, places: int) -> Trial | None:
         first = self._cases[0].first
         if not first.outcomes and not first.is_running:
             return first  # the budget was accepted for it
         return next_trial(self._cases, self._estimates, self._left_s, places)
 
-    async def _run_trial(self, trial: Trial, labs: Executor) -> None:
+    async def _run_trial(self, trial: Trial, labs: Executor | None) -> None:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
         self._files.write(trial)
@@ -423,12 +486,19 @@ class Assessor:
         else:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
 
-    async def _outcome(self, trial: Trial, labs: Executor, seed: int) -> RunOutcome:
+    async def _outcome(self, trial: Trial, labs: Executor | None, seed: int) -> RunOutcome:
         """Run a trial. Only its first run may use the lab of another failure.
 
         That lab was proved healthy, so a finding there counts even if a new lab does not repeat it.
         """
         experiment, drill = trial.experiment, trial.experiment.drill
+        if labs is None:
+            assert self._place is not None
+            folder = self._store / "runs" / secrets.token_hex(4)
+            run = PlacedRun(
+                experiment.failure, drill, experiment.spec, trial.settings, experiment.model_s, seed, folder
+            )
+            return outcome_of(await self._place.run(run), experiment, seed, None)
         words = ["drill", trial.file, "--seed", str(seed), *self._files.packed_option(trial)]
         if not isinstance(labs, LocalLabs) or trial.outcomes or trial.suspected:
             return outcome_of(await labs.run(words), experiment, seed, trial.suspected)
@@ -456,28 +526,32 @@ class Assessor:
         """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
         is_complete = self._is_complete
         assessment = self._assessment("complete" if is_complete else "interrupted")
-        if not self._has_told_verdict and (is_complete or assessment.verdict == "fail"):
+        is_known = assessment.verdict == "fail" or (is_complete and self._place is None)
+        if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
             self._request._on_verdict(assessment)
-        save_assessment(self._store, await asyncio.to_thread(self._patches.completed, assessment))
+        if self._place is None:  # a place would stand idle meanwhile, so its diffs are made once, at the end
+            assessment = await asyncio.to_thread(self._patches.completed, assessment)
+        save_assessment(self._store, assessment)
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec
         runs = [run for case in listed(cases) for run in case.first.outcomes]
         differences = result.differences_of(spec.differences, runs)
+        left_out = [failure.drill.name for failure in self._not_selected]
+        left_out += [left.failure.drill.name for left in self._excluded if left.shortens_list]
         assumed = tuple(dict.fromkeys(filter(None, (case.experiment.failure.assumes for case in cases))))
         is_decisive = SIMULATED_OPERATOR in assumed or any(difference.decisive for difference in differences)
         differs = is_decisive and not spec.accept_differences
-        verdict = result.verdict_of(
-            cases, is_partial=ended == "interrupted" or self._lacks_failure or differs
-        )
+        is_cut_short = ended == "interrupted" or bool(self._stopped)
+        verdict = result.verdict_of(cases, is_partial=is_cut_short or self._lacks_failure or differs)
         if self._has_errors:
             verdict = "fail"
         fixed = self._fixed
         recommendation = self._recommendation(fixed)
-        return Assessment(
-            verdict="unknown" if verdict == "pass" and self._not_selected else verdict,
-            selected_verdict=verdict if self._not_selected else None,
+        assessment = Assessment(
+            verdict="unknown" if verdict == "pass" and left_out else verdict,
+            selected_verdict=verdict if left_out else None,
             review=self._review,
             tested_with_fix=result.tested_of(fixed) if recommendation else (),
             cluster=_described(spec),
@@ -491,7 +565,9 @@ class Assessor:
             not_tested=(
                 *result.untested_of(cases, ended),
                 *self._refused,
+                *self._excluded_items(shortening=True),
                 *(UntestedItem(left.drill.title, "--only left it out") for left in self._not_selected),
+                *self._excluded_items(shortening=False),
                 *self._untestable,
                 *self._proposals.not_tested,
             ),
@@ -503,13 +579,16 @@ class Assessor:
             duration_s=round(self._elapsed_s, 1),
             differences=differences,
             versions=merged_versions(run.versions for run in runs),
-            unobserved=unobserved_in(spec.sections),
+            unobserved="" if self._place else unobserved_in(spec.sections),
             assumed=assumed,
             differences_accepted=spec.accept_differences,
             only=request._selection.only,
             accepted=request._selection.accepted,
-            not_selected=tuple(failure.drill.name for failure in self._not_selected),
+            not_selected=tuple(left_out),
+            place=self._place.title if self._place else "",
+            stopped=self._stopped,
         )
+        return self._place.completed(assessment) if self._place else assessment
 
     def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
         """A change is not verified while the review of the changed files still has an error."""
@@ -597,7 +676,7 @@ class _DrillFiles:
         self._count += 1
         name = f"{self._count:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
         file = self._store / "drills" / name
-        file.write_text(written_drill(experiment.drill, experiment.spec))
+        file.write_text(written_drill(experiment.drill, None if experiment._place else experiment.spec))
         trial.file = str(file)
 
     def packed_option(self, trial: Trial) -> list[str]:

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
+from outlast.experiments.assess._place import AssessedPlace
 from outlast.faults._losses import BRIEF, LOSSES
 from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST
@@ -36,6 +37,7 @@ class Experiment:
         outage_limit_s: The drill's limit.
         allowance_s: By how much that is below the RTO, because the fault may not land at the worst time.
         _after_healing_s: The limit on the recovery that follows the healing, if its faults are healed on time.
+        _place: Where it runs, or None for a lab.
     """
 
     failure: FailureMode
@@ -45,6 +47,7 @@ class Experiment:
     outage_limit_s: float
     allowance_s: float = 0.0
     _after_healing_s: float | None = None
+    _place: AssessedPlace | None = None
 
     @property
     def title(self) -> str:
@@ -89,8 +92,18 @@ class Experiment:
         return min(drill.duration_s, max(_last_heal_s(drill, self.model_s) + REJOIN_S, watched_s))
 
 
-def experiment_of(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
-    """Return a failure's experiment. Raises ConfigError or UnavailableError if it cannot be run."""
+def experiment_of(
+    failure: FailureMode, spec: ClusterSpec, rto_s: float | None, place: AssessedPlace | None = None
+) -> Experiment:
+    """Return a failure's experiment. Raises ConfigError or UnavailableError if a lab is needed and cannot run it."""
+    experiment = _with_limits(failure, spec, rto_s)
+    if place is None:
+        routed = with_route(spec, experiment.drill.route)
+        preflight(plan_drill(experiment.drill, routed), routed)
+    return replace(experiment, _place=place)
+
+
+def _with_limits(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     model_s = _model_s(failure.drill, spec)
     by_timeouts_s = model_s + failure.extra_outage_s
     if rto_s is None:
@@ -107,15 +120,17 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 
     If the changed cluster lists the failure too, this is exactly what an assessment of that cluster would run.
     """
-    twins = (one for one in _failures_of(spec) if one.drill.name == first.drill.name)
-    return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s)
+    twins = (one for one in _failures_of(spec, first._place) if one.drill.name == first.drill.name)
+    return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s, first._place)
 
 
 _last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 
 
-def _failures_of(spec: ClusterSpec) -> Sequence[FailureMode]:
+def _failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
     """Return a cluster's failures. The last answer is kept, because listing them is slow."""
+    if place is not None:
+        return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
     if not _last_listed or _last_listed[0][0] is not spec:
         _last_listed[:] = [(spec, system(spec.system).failures(spec))]
     return _last_listed[0][1]
@@ -170,8 +185,6 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
         limit_s = stated_s or round(_longest_absence_s(drill, model_s) + after_s, 1)
     checks = {**drill.checks, "acked_lost": 0, "two_writers_s": 0, "outage_s": limit_s}
     drill = replace(drill, checks=checks, fast_forward=False, unaided=is_held)
-    routed = with_route(spec, drill.route)
-    preflight(plan_drill(drill, routed), routed)
     after_healing_s = None if is_held or failure.origin == "simulation" else min(allowed_s, limit_s)
     return Experiment(failure, spec, drill, model_s, limit_s, _after_healing_s=after_healing_s)
 

@@ -26,7 +26,7 @@ from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailu
 from outlast.report._sentence import sentence
 from outlast.systems._review_key import REVIEW_KEY
 
-Ended = Literal["complete", "budget", "interrupted"]
+Ended = Literal["complete", "budget", "interrupted", "stopped"]
 
 _SUSPECTED: Final = {
     FindingKind.LOST_WRITES: "Committed writes were lost in the simulation",
@@ -35,6 +35,10 @@ _SUSPECTED: Final = {
     FindingKind.NO_REJOIN: "A node did not rejoin in the simulation",
     FindingKind.SLOW_RECOVERY: "Writes stopped for too long in the simulation",
     FindingKind.NEEDLESS_FAILOVER: "The primary was demoted unnecessarily in the simulation",
+}
+_ENDED_BEFORE: Final = {
+    "interrupted": "the assessment was interrupted",
+    "stopped": "the assessment had to stop",
 }
 _CUT_SHORT: Final = "Writes did not resume unaided, but Outlast did not wait for as long as your RTO"
 _ONLY_ON_REUSED_LAB: Final = (
@@ -67,6 +71,8 @@ def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFindin
 
 
 def _replay(trial: Trial | None, seed: int) -> str:
+    if trial and (place := trial.experiment._place):
+        return "" if trial.settings else place.replay(trial.experiment.drill.name, seed)
     return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
 
 
@@ -250,7 +256,7 @@ def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:
 
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield the failures that no real run has judged."""
-    no_time = "the assessment was interrupted" if ended == "interrupted" else "the time budget ran out"
+    no_time = _ENDED_BEFORE.get(ended, "the time budget ran out")
     no_time = "the cluster does not start" if cannot_start(listed(cases)) else no_time
     for case in cases:
         outcomes = case.first.outcomes

@@ -107,13 +107,17 @@ def _stage(experiment: Experiment) -> _SharingStage:
 
 def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     """Yield every run that is wanted now, the most valuable first. It may be running, and may come more than once."""
-    before, rounds = listed(cases), rounds_of(cases)
+    before = listed(cases)
+    place = before[0].experiment._place if before else None
+    rounds = rounds_of(cases) if place is None or place.tries_fixes else []
     yield from (required := list(_unjudged(before)))
     if any(not wish.trial.is_running for wish in required):
         return
     yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
     if (rounds and (required or verifying)) or cannot_start(before):
         return  # a further finding needs the machine for another round
+    if place is not None:
+        return  # it runs only what the verdict needs
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))
     yield from _extra(_remedies(group for group in groups if group[0].is_accepted))

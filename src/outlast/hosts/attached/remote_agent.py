@@ -11,6 +11,8 @@ parent process runs them. If both are killed, the next agent finds the journal.
 A step has one of these forms:
 
     {"signal": "SIGSTOP", "to": PROCESSES}
+    {"signal": "SIGKILL", "to": PROCESSES, "after_s": 3}    first lets them exit by themselves
+    {"signal": "SIGKILL", "to": PROCESSES, "disarm": true}  also stops a watchdog that they had armed
     {"nft": HEX}                                         one netlink batch; see net/ruleset.py
     {"nft": HEX, "owned": HEX}                           prefers "owned", whose tables end with the agent
     {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}  skipped if those processes are running
@@ -19,15 +21,18 @@ PROCESSES is one of the following:
 
 - A data directory, which selects the PostgreSQL server that runs in it.
 - A program name.
+- ``unit NAME``, which selects the processes of a systemd service, except PostgreSQL's.
 - ``PROGRAM of DIRECTORY``, which selects the cluster manager instance that manages the server in that
   directory.
 """
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import fcntl
 import functools
+import hashlib
 import json
 import os
 import re
@@ -49,6 +54,8 @@ JOURNAL_PREFIX = "outlast-undo-"
 WAIT_S = 5.0
 POLL_S = 0.01
 OUTPUT_BYTES = 400
+LOG_BYTES = 1 << 20
+_UNIT = "unit "
 _NETLINK_NETFILTER = 12
 _CAP_NET_ADMIN = 12
 _SSL_REQUEST = struct.pack(">II", 8, 80877103)  # any PostgreSQL server answers it with one byte
@@ -75,6 +82,62 @@ def _link(pid: int | str, file: str) -> str:
     return str(Path(f"/proc/{pid}/{file}").readlink())
 
 
+def _pids() -> list[int]:
+    return sorted(int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdecimal())
+
+
+def _unit_of(pid: int) -> str:
+    """Return the system service that a process belongs to, or ""."""
+    found = re.search(r"/system\.slice/(?:[^/\n]+\.slice/)*([^/\n]+\.service)", _words(pid, "cgroup")[0])
+    return found[1] if found else ""
+
+
+def _open_files(pids: list[int]) -> dict[Path, str]:
+    """Return what each descriptor of some processes leads to, by its path in /proc."""
+    found = {}
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            for link in Path(f"/proc/{pid}/fd").iterdir():
+                with contextlib.suppress(OSError):  # it was closed meanwhile
+                    found[link] = str(link.readlink())
+    return found
+
+
+def running_units() -> list[str]:
+    """Return the system services that have a process."""
+    units = set()
+    for pid in _pids():
+        with contextlib.suppress(OSError):
+            units.add(_unit_of(pid))
+    return sorted(units - {""})
+
+
+def listening_ports(which: str) -> list[int]:
+    """Return the TCP ports on which some processes listen. Source: proc_net_tcp in the kernel's documentation."""
+    opened = set(_open_files([pid for pid, _state, _parent in processes(which)]).values())
+    rows = (
+        line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()
+    )
+    listeners = (row[1] for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in opened)
+    return sorted({int(local.partition(":")[2], 16) for local in listeners})
+
+
+def log_sources(which: str) -> tuple[list[str], list[str]]:
+    """Return the services that some processes belong to, and the log files that they append to."""
+    units, files = set(), set()
+    pids = [pid for pid, _state, _parent in processes(which)]
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            units.add(_unit_of(pid))
+    for link, path in _open_files(pids).items():
+        with contextlib.suppress(OSError):
+            if "log" in path.lower() and Path(path).is_file():
+                flags = (link.parent.with_name("fdinfo") / link.name).read_text().split()[3]
+                if int(flags, 8) & os.O_APPEND:
+                    files.add(path)
+    return sorted(units - {""}), sorted(files)
+
+
 def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
     """Return the pid, state and parent of each running process that ``which`` selects (see PROCESSES above).
 
@@ -87,12 +150,14 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
     if directory and not which.startswith("/"):
         return _managers(program, directory, doubtful)
     found = []
-    for pid in sorted(int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdecimal()):
+    for pid in _pids():
         # Skip a process that has just exited or that belongs to another user.
         with contextlib.suppress(OSError, IndexError):
             name, state, parent = _stat(pid)
             if which.startswith("/"):
                 matches = name in _SERVERS and _link(pid, "cwd") == which
+            elif which.startswith(_UNIT):
+                matches = name not in _SERVERS and _unit_of(pid) == which.removeprefix(_UNIT)
             else:
                 script = _words(pid, "cmdline")[1:3] if name.startswith("python") else []
                 matches = which in (name, *(Path(word).name for word in script))
@@ -175,19 +240,49 @@ def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
     return reached
 
 
+def _ssh_sessions() -> list[tuple[str, int, str, int]]:
+    """Return the client's address and port and the server's, for the SSH session that started the agent."""
+    sessions, pid = set(), os.getpid()
+    with contextlib.suppress(OSError):
+        while pid > 1:  # sudo removes SSH_CONNECTION, but an ancestor process still has it
+            for word in _words(pid, "environ"):
+                if word.startswith("SSH_CONNECTION="):
+                    peer, peer_port, own, port = re.sub(r"%\S+", "", word.partition("=")[2]).split()
+                    sessions.add((peer, int(peer_port), own, int(port)))
+            pid = _stat(pid)[2]
+    return sorted(sessions)
+
+
+def _boot_id() -> str:
+    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+
+
 def capabilities() -> dict[str, Any]:
     """Report whether the agent has CAP_NET_ADMIN, which network namespace it is in, and its sshd's port."""
     effective = Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0]
-    ssh_ports, pid = [], os.getpid()
-    with contextlib.suppress(OSError):
-        while pid > 1:  # sudo removes SSH_CONNECTION, but an ancestor process still has it
-            named = (word for word in _words(pid, "environ") if word.startswith("SSH_CONNECTION="))
-            ssh_ports += [int(word.split()[3]) for word in named]
-            pid = _stat(pid)[2]
     return {
         "net_admin": bool(int(effective, 16) >> _CAP_NET_ADMIN & 1),
-        "network": Path("/proc/sys/kernel/random/boot_id").read_text().strip() + _link("self", "ns/net"),
-        "ssh_ports": ssh_ports,
+        "network": _boot_id() + _link("self", "ns/net"),
+        "ssh_ports": [session[3] for session in _ssh_sessions()],
+    }
+
+
+def machine() -> dict[str, Any]:
+    """Report which machine this is, since when it runs, and how it is connected. See ``MachineState``."""
+    identity, uptime_s = socket.gethostname().encode(), time.clock_gettime(time.CLOCK_BOOTTIME)
+    with contextlib.suppress(OSError):
+        identity += Path("/etc/machine-id").read_bytes()
+    with contextlib.suppress(OSError):  # a container's init is younger than its kernel
+        uptime_s -= int(_words(1, "stat")[0].rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
+    routes = (line.split() for line in Path("/proc/net/route").read_text().splitlines()[1:])
+    gateways = {socket.inet_ntoa(struct.pack("=I", int(route[2], 16))) for route in routes}
+    return {
+        "identity": hashlib.sha256(identity).hexdigest()[:16],  # machine-id(5) asks not to expose the ID
+        "boot": _boot_id(),
+        "uptime_s": uptime_s,
+        "addresses": re.findall(r"([\d.]+)\s+/32 host LOCAL", Path("/proc/net/fib_trie").read_text()),
+        "gateways": sorted(gateways - {"0.0.0.0"}),
+        "sessions": _ssh_sessions(),
     }
 
 
@@ -198,8 +293,34 @@ def _unnamed_file() -> IO[bytes]:
     return tempfile.TemporaryFile()
 
 
+def _end_of(file: IO[bytes], most_bytes: int) -> bytes:
+    file.seek(max(0, file.seek(0, os.SEEK_END) - most_bytes))
+    return file.read(most_bytes)
+
+
 def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
     """Run a command and return its exit status and the end of its output. On timeout, kill its process group."""
+    code, output = _run(argv, timeout_s, OUTPUT_BYTES)
+    return code, " ".join(output.decode(errors="replace").split())
+
+
+def output_of(argv: list[str], timeout_s: float) -> str:
+    """Return the last LOG_BYTES that a command prints, in Base64. Raises OSError if the command fails."""
+    code, output = _run(argv, timeout_s, LOG_BYTES)
+    if code:
+        raise OSError(
+            f"{argv[0]} exited with status {code}: {output[-OUTPUT_BYTES:].decode(errors='replace')}"
+        )
+    return base64.b64encode(output).decode()
+
+
+def read_log(path: str) -> tuple[float, str]:
+    """Return when a file was last written, and its last LOG_BYTES in Base64."""
+    with os.fdopen(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
+        return os.fstat(file.fileno()).st_mtime, base64.b64encode(_end_of(file, LOG_BYTES)).decode()
+
+
+def _run(argv: list[str], timeout_s: float, most_bytes: int) -> tuple[int, bytes]:
     # Use a file instead of a pipe, because a daemon that the command starts would hold a pipe open.
     with _unnamed_file() as output:
         child = subprocess.Popen(
@@ -211,20 +332,33 @@ def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
             os.killpg(child.pid, signal.SIGKILL)
             child.wait()
             raise OSError(f"{argv[0]} timed out after {timeout_s:g} s") from None
-        output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES))
-        return code, " ".join(output.read().decode(errors="replace").split())
+        return code, _end_of(output, most_bytes)
 
 
-def _signal(name: str, which: str) -> None:
-    pids = {pid for pid, _state, _parent in processes(which, doubtful=name == "SIGCONT")}
-    for pid in sorted(pids):
+def _await_exit(pids: set[int], which: str, timeout_s: float) -> None:
+    deadline = time.monotonic() + timeout_s
+    while time.monotonic() < deadline and pids & {process[0] for process in processes(which)}:
+        time.sleep(POLL_S)
+
+
+def _signal(step: Step) -> None:
+    name, which = step["signal"], step["to"]
+    if "after_s" in step:
+        _await_exit({process[0] for process in processes(which)}, which, step["after_s"])
+    pids = [pid for pid, _state, _parent in processes(which, doubtful=name == "SIGCONT")]
+    opened = set(_open_files(pids).values()) if step.get("disarm") else set()
+    for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.Signals[name])
-    # After SIGKILL, wait for the processes to exit, so that an undo step does not mistake them for running
-    # ones.
-    deadline = time.monotonic() + WAIT_S
-    while name == "SIGKILL" and time.monotonic() < deadline and pids & {one[0] for one in processes(which)}:
-        time.sleep(POLL_S)
+    if name == "SIGKILL":  # an undo step must not mistake them for running ones
+        _await_exit(set(pids), which, WAIT_S)
+    for device in (path for path in opened if path.startswith("/dev/watchdog")):
+        # The "magic close" of the kernel's watchdog API. With nowayout, the machine is reset all the same.
+        with (
+            contextlib.suppress(OSError),
+            os.fdopen(os.open(device, os.O_WRONLY | os.O_NONBLOCK), "wb") as watchdog,
+        ):
+            watchdog.write(b"V")
 
 
 @functools.cache
@@ -250,7 +384,7 @@ def _nft(batch: bytes) -> None:
 
 def _take(step: Step) -> None:
     if "signal" in step:
-        _signal(step["signal"], step["to"])
+        _signal(step)
     elif "nft" in step:
         if "owned" in step:
             with contextlib.suppress(OSError):  # Linux before 5.12 does not support owned tables
@@ -281,7 +415,7 @@ class UndoJournal:
         for step in steps:
             _take(step)
 
-    def undo(self, key: str) -> bool:
+    def undo(self, key: str, only_forget: bool = False) -> bool:
         """Undo a fault and return whether it was active.
 
         Every step is attempted. If any fails, the journal file is kept and OSError is raised.
@@ -290,7 +424,7 @@ class UndoJournal:
             return False
         steps, handle, path = self._open[key]
         errors = []
-        for step in steps:
+        for step in [] if only_forget else steps:
             try:
                 _take(step)
             except OSError as error:
@@ -353,9 +487,11 @@ def serve(silence_s: float, folders: list[str]) -> None:
     """Handle requests until stdin closes or is silent for ``silence_s`` seconds, then undo every fault."""
     journal, writing = UndoJournal(folders), threading.Lock()
     changes: dict[str, Any] = {"do": journal.do, "undo": journal.undo, "recover": journal.recover}
-    looks: dict[str, Any] = {
-        one.__name__: one for one in (processes, data_directory, knock, capabilities, run, time.time)
-    }
+    probes: tuple[Any, ...] = (
+        *(processes, data_directory, knock, capabilities, machine, run, output_of, time.time),
+        *(running_units, listening_ports, log_sources, read_log),
+    )
+    looks = {probe.__name__: probe for probe in probes}
     in_order, at_once = ThreadPoolExecutor(1), ThreadPoolExecutor(16)
 
     def answer(number: int, op: str, arguments: dict[str, Any]) -> None:

@@ -7,6 +7,7 @@ import contextlib
 import inspect
 import itertools
 import json
+import re
 import shlex
 import time
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ from outlast.hosts.attached import remote_agent
 from outlast.timeout_scaling import scaled
 
 DOCKER: Final = "docker://"
+SSH: Final = "ssh://"
 SILENCE_S: Final = 30.0
 """The agent undoes every fault if it receives nothing from Outlast for this long. This timeout is never scaled."""
 HEARTBEAT_S: Final = 1.0
@@ -33,7 +35,9 @@ _SSH: Final = (
     "-oBatchMode=yes",
     "-oStrictHostKeyChecking=yes",
     "-oClearAllForwardings=yes",
+    "-oRemoteCommand=none",
 )
+_IPV6_HOST: Final = re.compile(r"(?:ssh://)?(?P<user>[^@]+@)?\[(?P<address>[^]]+)\](?::(?P<port>\d+))?")
 _OLD_PYTHON: Final = "needs Python 3.9"
 _BOOT: Final = (
     f"import sys;sys.version_info<(3,9) and sys.exit('{_OLD_PYTHON}');exec(sys.stdin.buffer.read({{}}))"
@@ -64,7 +68,11 @@ class MachineAccess:
         if self.via.startswith(DOCKER):
             rights = ("--user=0", f"--privileged={str(self.privileged).lower()}")
             return ["docker", "exec", "-i", *rights, self.via.removeprefix(DOCKER), *argv]
-        return [*_SSH, *self.ssh_options, "--", self.via, shlex.join(words)]  # sshd passes it to a shell
+        destination = ["--", self.via]
+        if found := _IPV6_HOST.fullmatch(self.via):  # OpenSSH rejects an address in brackets
+            port = ["-p", found["port"]] if found["port"] else []
+            destination = [*port, "--", f"{found['user'] or ''}{found['address']}"]
+        return [*_SSH, *self.ssh_options, *destination, shlex.join(words)]  # sshd passes it to a shell
 
     async def carry(self, name: str, program: ModuleType) -> asyncio.subprocess.Process:
         """Start a Python module on the remote machine, by sending its source over stdin. Raises HostError.
@@ -118,6 +126,10 @@ class CarriedAgent:
             if access.privileged and "unable to apply caps" in said:
                 return await cls.start(name, replace(access, privileged=False))
             raise HostError(f"{name}: the agent did not start: {said}" if said else error.message) from error
+        except asyncio.CancelledError:  # ssh may wait for minutes for a machine that is rebooting
+            with contextlib.suppress(ProcessLookupError):
+                agent._process.kill()
+            raise
         agent._heart = asyncio.create_task(agent._beat())
         return agent
 

@@ -192,6 +192,16 @@ class StackFailures(FailureCatalog):
                 "A planned switchover", "write your runbook as a drill with the action command"
             )
         yield from self._services.untested()
+        yield from self.untested_on_sealed_hosts()
+        if not self._has_patroni:
+            yield UntestedItem(
+                "Bringing back a node whose PostgreSQL stays down",
+                "write your runbook as a drill with the action command",
+            )
+        yield from super().untested()
+
+    def untested_on_sealed_hosts(self) -> Iterator[UntestedItem]:
+        """Yield what the user's own hosts would show."""
         if stack_of(self.spec).observed:
             yield UntestedItem(
                 "SELinux and AppArmor rules, and whether other hosts accept an SSH key",
@@ -202,9 +212,3 @@ class StackFailures(FailureCatalog):
                 "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
                 "the lab's hosts allow everything; outlast collect checks these on yours",
             )
-        if not self._has_patroni:
-            yield UntestedItem(
-                "Bringing back a node whose PostgreSQL stays down",
-                "write your runbook as a drill with the action command",
-            )
-        yield from super().untested()

@@ -14,7 +14,12 @@ from outlast.plugins._deployment.discovery.file_names import rendered_paths
 from outlast.plugins._deployment.discovery.files import candidate_files
 from outlast.plugins._deployment.discovery.unreviewable import Unreviewable, describe, describe_deployments
 from outlast.plugins._deployment.discovery.unreviewable.repository import read_repository
-from outlast.plugins._deployment.discovery.unreviewable.steps import argument, translation_step, unused_name
+from outlast.plugins._deployment.discovery.unreviewable.steps import (
+    argument,
+    as_deployed_step,
+    translation_step,
+    unused_name,
+)
 from outlast.plugins._deployment.discovery.walk import has_hosts, list_files
 from outlast.plugins._stack.clusters import UserClusters, holds_own_files
 from outlast.plugins._stack.loose.files import TRANSLATE
@@ -22,7 +27,7 @@ from outlast.plugins.postgres.importers._other_files import format_of
 
 _STEPS_MAX: Final = 3
 _PASS_THEM: Final = "pass all files of the cluster, including patroni.yml, repmgr.conf or pgpool.conf"
-_TOOL_SUFFIXES: Final = (".pp", ".sls", ".tf")
+_TOOL_SUFFIXES: Final = (".nix", ".pp", ".sls", ".tf")
 """Source code that shows which tool renders a template."""
 _PARTS: Final = ("playbook", "tasks", "inventory", "variables", "template", "script", "dockerfile", "chart")
 """The roles of files that mean something only together with the rest of their project."""
@@ -49,6 +54,14 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
     return next(
         (item for item in describe_deployments(rest) if item.holds_settings or not found.clusters), None
     )
+
+
+def instead_of_translating(sources: Sequence[str]) -> str:
+    """Return how to test what a deployer among the sources really builds, or "" if there is none."""
+    for file in filter(os.path.isfile, sources):
+        if step := as_deployed_step(format_of(file) or "", Path(file)):
+            return f"{file} is only translated; {step}"
+    return ""
 
 
 def nothing_to_review(sources: Sequence[str]) -> ConfigError:
@@ -156,7 +169,8 @@ def _refusal(sources: Sequence[str], found: Sequence[Unreviewable]) -> ConfigErr
 
 def _steps(found: Sequence[Unreviewable]) -> str:
     first, *others = found[:_STEPS_MAX]
-    lines = [str(first.next_step)]
+    deployed = as_deployed_step(first.kind, first.file)
+    lines = [str(deployed), f"or, {first.next_step}"] if deployed else [str(first.next_step)]
     for item in others:
         lead = "or," if item.file == first.file else f"for {item.summary} ({item.file}),"
         lines.append(f"{lead} {item.next_step}")

@@ -11,13 +11,12 @@ from outlast.plugins._deployment.facts.problem import FactProblem
 from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.spec import AttachedNode
+from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedNode
 
 LOG: Final = logging.getLogger(__name__)
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
 """The candidate check has fresher evidence of these."""
-_DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
 _NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
 
 
@@ -25,8 +24,9 @@ async def observe_once(cluster: AttachedServers) -> bool:
     """Fill ``cluster.node_hosts``, and return whether this call did so.
 
     Nothing is observed during a fault, because the fault would be mistaken for a problem. Each run and each
-    session observes again.
+    session observes again, unless it has ``sound_hosts``.
     """
+    cluster.node_hosts = cluster.node_hosts or cluster.sound_hosts
     nodes = [node.name for node in cluster.attached.nodes if node.via]
     if not nodes or cluster.node_hosts is not None or cluster.machines.broken:
         return False
@@ -55,7 +55,7 @@ def obstacles(
     def is_obstacle(problem: FactProblem) -> bool:
         words = problem.words
         match problem.rule:
-            case "port-blocked" if words["program"] in _DCS_PROGRAMS:
+            case "port-blocked" if words["program"] in DCS_PROGRAMS:
                 return problem.host == standby.name and words["other"] != primary
             case "port-blocked" | "login-refused":
                 return words["other"] == standby.name

@@ -21,7 +21,8 @@ async def reset_warnings(
         return []
     manager = attachment.process
     stops_manager = fault.startswith("host_") or params.get("process", SERVER) in (MANAGER, manager)
-    if (fault == "process_kill" and not stops_manager) or (fault == "host_power_off" and is_hook):
+    stalls_manager = fault == "process_pause" and params.get("process", SERVER) in (SERVER, "postgres")
+    if not (stops_manager or stalls_manager) or (fault == "host_power_off" and is_hook):
         return []
     # The manager's loop can hang in a query to a paused server.
     cause = f"{manager} is stopped" if stops_manager else f"{manager} waits for the paused server"
@@ -30,7 +31,8 @@ async def reset_warnings(
         host = cluster.node_hosts.hosts.get(target) if cluster.node_hosts else None
         watchdog = host.watchdog if host else None
         if watchdog and watchdog.is_armed:
-            verb = "will" if stops_manager and not is_hook else "may"
+            # A power-off disarms the watchdog, unless its driver has nowayout.
+            verb = "will" if stops_manager and not is_hook and fault != "host_power_off" else "may"
             lines.append(
                 f"{target}: the watchdog {watchdog.device} {verb} reset this host if {cause} for longer "
                 "than the watchdog's timeout"

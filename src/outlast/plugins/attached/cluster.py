@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +17,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
+from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
@@ -36,6 +37,7 @@ from outlast.timeout_scaling import scaled
 if TYPE_CHECKING:
     from outlast.faults.base import Fault
     from outlast.plugins.attached._host_facts import NodeHosts
+    from outlast.plugins.attached._ssh.secrets import HostSecrets
     from outlast.plugins.attached.machines import Machines
 
 SYNC_STANDBYS_MAX: Final = 64
@@ -50,6 +52,8 @@ class AttachedServers(FeaturedServers):
         has_schema: Whether a session has created the workload's schema.
         load_options: The connection options that confine a connection to that schema.
         route_options: The subset of those options that the clients' route passes on to the server.
+        route_refusal: Why the route's connections are not confined to the schema, or "". Statements must then
+            name the schema.
     """
 
     _features_wait_s = RETRY_WAIT_S
@@ -65,6 +69,7 @@ class AttachedServers(FeaturedServers):
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
+        self.route_refusal = ""
         self.sync = SyncReading()
         self.refused: frozenset[str] = frozenset()
         """The SQL functions that the workload's clients are not permitted to call."""
@@ -72,6 +77,9 @@ class AttachedServers(FeaturedServers):
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
         self.node_hosts: NodeHosts | None = None
         """What the guards have observed on the nodes' machines for the current run."""
+        self._run_notes: Mapping[str, JSON] = {}
+        self.sound_hosts: NodeHosts | None = None
+        """What an earlier run of the same assessment has observed there, if it found no error."""
 
     @cached_property
     def identity(self) -> IdentityCheck:
@@ -93,6 +101,8 @@ class AttachedServers(FeaturedServers):
 
     async def reach(self) -> None:
         """Set up whatever the addresses in ``reached`` need in order to work. Raises UnavailableError."""
+        if self._borrowed:
+            await self._borrowed.fill_passfile()
 
     def route_trouble(self, since_ns: int) -> str:
         """Return how Outlast's own connection to the cluster has failed since a monotonic time, or ""."""
@@ -222,7 +232,11 @@ class AttachedServers(FeaturedServers):
             if own := self.reached().clients if role is Role.PRIMARY else self.attached.clients:
                 params = {key: value for key, value in usual.items() if key not in ("host", "port")}
                 params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
-            dsn = make_conninfo(make_conninfo("", **params | options), target_session_attrs=wish)
+            dsn = make_conninfo("", **params | options)
+            # A discovered entry point is used as it is stated. PgBouncer can go on telling new clients that a
+            # promoted server is a standby, which stops only those that ask for a primary.
+            if not (own and self.attached.hosts and role is Role.PRIMARY):
+                dsn = make_conninfo(dsn, target_session_attrs=wish)
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))
         return tuple(routes)
 
@@ -242,7 +256,12 @@ class AttachedServers(FeaturedServers):
     def _common(self) -> dict[str, str]:
         attached = self.reached()
         user = {"user": attached.user} if attached.user else {}
-        return {**attached.connection, **user, "dbname": attached.database}
+        passfile = {"passfile": self._borrowed.passfile} if self._borrowed else {}
+        return {**passfile, **attached.connection, **user, "dbname": attached.database}
+
+    @cached_property
+    def _borrowed(self) -> HostSecrets | None:
+        return self.attached.secrets if self.attached.borrows_password else None
 
 
 def _as_client(options: str) -> dict[str, str]:

@@ -29,8 +29,10 @@ async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int)
     if not isinstance(cluster, AttachedCluster):
         raise ConfigError("this option applies only to attached clusters", key="--dry-run")
     needed = ["load"] + [step.fault if step.fault in GRANTS else f"faults={step.fault}" for step in plan]
-    missing = [grant for grant in dict.fromkeys(needed) if grant not in cluster.attached.allow]
-    cluster = attached_cluster(cluster.lab, cluster.spec, amended(cluster.attached, allow=needed))
+    missing = [grant for grant in dict.fromkeys(needed) if not cluster.attached.allows(grant)]
+    cluster = attached_cluster(
+        cluster.lab, cluster.spec, amended(cluster.attached, allow=[*cluster.attached.allow, *needed])
+    )
     lines, machines = [GRANTS["load"]], cluster.machines
     try:
         if cluster.attached.faults:

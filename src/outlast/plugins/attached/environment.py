@@ -16,6 +16,9 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
     """Return ``environment`` for a lab, with the relay open if its platform needs one. Raises OutlastError."""
     attached = spec.attached(lab)
     direct = environment(attached, node)  # rejects an unknown node before anything starts
+    if attached.borrows_password and attached.secrets:
+        await attached.secrets.fill_passfile()
+        direct["PGPASSFILE"] = attached.secrets.passfile
     if not attached.platform:
         return direct
     # imported lazily: only clusters on a platform need it

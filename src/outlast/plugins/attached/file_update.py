@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from psycopg.conninfo import conninfo_to_dict
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
@@ -63,6 +63,8 @@ async def update_file(
             notes.append(f"removed nodes that no longer exist from the file: {', '.join(sorted(gone))}")
     else:
         merged = amended(old, **_changes(old, found, stated, notes))
+        if found.hosts:
+            merged = await _with_hosts(merged, found, stated)
         merged = amended(merged, nodes=await _nodes(merged, found, stated, notes))
     _rewrite(path, old, merged)
     is_attached = lab is not None and lab.name == merged.name and lab.system_id == merged.system_id
@@ -148,6 +150,43 @@ def _changes(
         changes |= {"scope": found.scope or old.scope, **found.tls.keys_given()}
         changes |= _outage(old, found, notes)
     return changes
+
+
+async def _with_hosts(old: AttachedSpec, found: AttachedSpec, stated: StatedOptions) -> AttachedSpec:
+    """Add what was discovered over SSH. The file's values win, except for what the command line states."""
+    hosts = {host.name: host for host in old.hosts}
+    for new in found.hosts:
+        host = hosts.get(new.name, new).with_observed(new.shared)
+        hosts[new.name] = replace(
+            host,
+            via=new.via,
+            address=host.address or new.address,
+            units={**new.units, **host.units},
+            virtual_addresses=tuple(dict.fromkeys((*host.virtual_addresses, *new.virtual_addresses))),
+        )
+    route = conninfo_to_dict(found.clients)
+    login = {key: str(route[key]) for key in ("user", "dbname") if stated.states(key, str(route[key]))}
+    merged = amended(
+        old,
+        hosts=tuple(hosts.values()),
+        clients=make_conninfo(old.clients, **login),
+        database=found.database if login else old.database,
+        borrows_password=found.borrows_password or (old.borrows_password and old.user != found.user),
+        dcs=tuple(dict.fromkeys((*old.dcs, *found.dcs))),
+        start=old.start or found.start,
+        ssh_options=_ssh_options(old.ssh_options, found.ssh_options),
+    )
+    if any(sighting.survey for sighting in await unrecorded(merged).look()):
+        return merged
+    return amended(merged, user=found.user, database=found.database, borrows_password=found.borrows_password)
+
+
+def _ssh_options(old: tuple[str, ...], found: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the file's options with the configuration file through which the hosts were just reached."""
+    if "-F" in old:
+        at = old.index("-F")
+        return (*old[:at], *found[found.index("-F") :], *old[at + 2 :]) if "-F" in found else old
+    return (*old, *(option for option in found if option not in old))
 
 
 def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[str, float]:
@@ -246,5 +285,9 @@ def _apply(target: MutableMapping[str, Any], before: Mapping[str, Any], after: M
     for key, value in after.items():
         if all(isinstance(one, dict) for one in (target.get(key), before.get(key), value)):
             _apply(target[key], before[key], value)
+        elif key == "hosts" and key in before:  # new hosts come last, and none is removed
+            for written, was, now in zip(target[key], before[key], value, strict=False):
+                _apply(written, was, now)
+            target[key].extend(value[len(before[key]) :])
         elif before.get(key) != value:
             target[key] = value

@@ -9,8 +9,11 @@ import asyncio
 from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
@@ -19,6 +22,7 @@ from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast.plugins.attached.platforms import PLATFORMS
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
+from outlast.plugins.postgres.servers.dsn import per_host
 from outlast.systems.base import ClusterView
 from outlast.systems.wait import wait_for
 
@@ -26,6 +30,8 @@ if TYPE_CHECKING:
     from outlast.clusters.diagnosis import Diagnosis
     from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
+    from outlast.plugins.attached._host_logs import HostLogs
+    from outlast.systems.remote import CollectedLogs
     from outlast.workloads.config import WorkerConfig
 
 
@@ -34,6 +40,40 @@ class AttachedCluster(AttachedServers):
 
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
+
+    @cached_property
+    def _logs(self) -> HostLogs:
+        from outlast.plugins.attached._host_logs import HostLogs
+
+        return HostLogs(self.attached, self.machines, self.lab.folder)
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return the copies of a machine's logs from the last run."""
+        return self._logs.files(node)
+
+    async def collect_logs(self, since_ns: int) -> CollectedLogs:
+        """Copy the machines' logs since a monotonic time."""
+        return await self._logs.collect(since_ns)
+
+    async def view(self) -> ClusterView:
+        """Return the servers' state. After a boot, the machine's other services must be back too."""
+        view = await super().view()
+        if view.missing or not self.attached.hosts or not self.machines.owed:
+            return view
+        from outlast.plugins.attached._units import HostUnits
+
+        missing = await HostUnits(self.attached, self.machines).absent()
+        return replace(view, ready=not missing, missing=missing)
+
+    async def entry_host(self) -> str | None:
+        """Return the host that has the address to which clients connect first, or None if none has it."""
+        first = per_host({key: str(value) for key, value in conninfo_to_dict(self.routes()[0].dsn).items()})[
+            0
+        ]
+        return await self.machines.holder_of(first.get("hostaddr") or first.get("host", ""))
+
+    async def _awaits_operator(self, node: str) -> bool:
+        return node in self.machines.left_down
 
     def guard(self, kind: Fault) -> Fault:
         """Wrap a fault in the permission and quorum checks."""
@@ -52,6 +92,7 @@ class AttachedCluster(AttachedServers):
         from outlast.plugins.attached.safety_limits import enforce_limits
 
         self.node_hosts = None  # each run observes the machines again
+        await self._logs.find_sources()
         await enforce_limits(self, recordings, work)
 
     def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
@@ -71,6 +112,7 @@ class AttachedCluster(AttachedServers):
         for workload in workloads:
             session.check_relayed(workload, self.attached, self.relayed_timeouts)
         await session.prepare_load(self)
+        session.require_confined(self, workloads)
         if workloads:
             self._node_names = await session.node_names(self)
 
@@ -91,6 +133,7 @@ class AttachedCluster(AttachedServers):
             nodes=self._node_names,
             prepared=not self.attached.clients,
             refused=sorted(self.refused),
+            schema=LOAD_NAME if self.route_refusal else "",
         )
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:

@@ -104,4 +104,6 @@ async def drop(primary: Connection) -> list[str]:
 
 async def active_clients(primary: Connection) -> int:
     """Return how many workload clients, from any machine, were active in the last 3 s. Raises psycopg.Error."""
-    return len(await _rows(primary, f"{_CLIENTS} AND state_change > now() - interval '3 s'"))
+    # A pooler's connections keep the name of an earlier client, but no workload runs without its schema.
+    is_active = f"state_change > now() - interval '3 s' AND to_regnamespace('{LOAD_NAME}') IS NOT NULL"
+    return len(await _rows(primary, f"{_CLIENTS} AND {is_active}"))

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import shlex
+import socket
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -14,21 +16,31 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import HostError
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, HostError
+from outlast.files import write_atomic
+from outlast.history.history import Said
 from outlast.hosts.attached import remote_agent
-from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, CarriedAgent, MachineAccess
+from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, DOCKER, CarriedAgent, MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel
-from outlast.plugins.attached.identity import ServerIdentity
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
 from outlast.plugins.postgres.servers.remote_probe import is_local, one_line
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import HasServers
-from outlast.timeout_scaling import scaled
+from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled, unscaled
+from outlast.units import NS_PER_S
 
 HERE: Final = "this machine"
 """The machine on which hooks run. It has an agent too, so that hooks are undone if Outlast is killed."""
+
+BOOT_S: Final = 600.0
+"""How long a machine may be away in a reboot. A server's firmware alone can take minutes."""
+_RECONNECT_S: Final = 1.0
+_IDENTITIES: Final = "machines.json"
+"""The file in the lab's directory that has the identity of each machine without a node."""
 
 _BACKEND: Final = """
 SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port')::int
@@ -37,10 +49,10 @@ SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_s
 
 @dataclass(frozen=True, slots=True)
 class MachineFacts:
-    """Facts about a node's machine.
+    """Facts about a machine.
 
-    ``address`` and ``port`` are where the node's peers reach its server. The fields after them come from
-    ``remote_agent.capabilities``.
+    ``address`` and ``port`` are where its peers reach its server, or its sshd if it has no node. The fields after
+    them come from ``remote_agent.capabilities``.
     """
 
     data_directory: str
@@ -51,8 +63,24 @@ class MachineFacts:
     ssh_ports: list[int]
 
 
+@dataclass(frozen=True, slots=True)
+class MachineState:
+    """What ``remote_agent.machine`` reports. The addresses and gateways are those of IPv4.
+
+    Attributes:
+        sessions: The client's address and port and the server's, for the agent's SSH session.
+    """
+
+    identity: str
+    boot: str
+    uptime_s: float
+    addresses: list[str]
+    gateways: list[str]
+    sessions: list[tuple[str, int, str, int]]
+
+
 class Machines:
-    """The agents on the nodes' machines.
+    """The agents on the cluster's machines.
 
     Attributes:
         problems: For each machine that cannot be used, the reason.
@@ -62,22 +90,53 @@ class Machines:
     def __init__(self, attached: AttachedSpec, folder: Path, servers: HasServers) -> None:
         self._attached = attached
         self._servers = servers
+        self._identities = folder / _IDENTITIES
+        self._nodes = [node.name for node in attached.nodes]
         self._agents: dict[str, CarriedAgent] = {}
         self.access = {
             node.name: MachineAccess(node.via, attached.python, attached.sudo, attached.ssh_options)
             for node in attached.nodes
             if node.via
         }
+        self._others = [
+            host.name
+            for host in attached.hosts
+            if host.name not in self._nodes and host.via and not str(host.via).startswith(DOCKER)
+        ]
+        self.access |= {name: attached.machine_access(name) for name in self._others}
         self.access[HERE] = MachineAccess((), sys.executable, journal_folders=(str(folder),))
         self._starting = {name: asyncio.Lock() for name in self.access}
         self.tunnels: dict[int, Tunnel] = {}
         """The tunnels to the client machines, by their index in ``client_machines``."""
+        self._is_new: set[str] = set()
         self._facts: dict[str, MachineFacts] = {}
         self.problems: dict[str, str] = {}
         self.recovered: list[str] = []
         self.in_force: set[str] = set()
         self.broken: list[str] = []
         """The targets of the faults that are not healed yet, for the quorum guard."""
+        self.without_dcs: list[str] = []
+        """Those of them on which a DCS member would be affected."""
+        self.states: dict[str, MachineState] = {}
+        """What each machine reported when its latest agent started."""
+        self.reboots: dict[tuple[str, str], int] = {}
+        """When a machine booted again, by its name and the ID of the boot that ended."""
+        self.events: list[Said] = []
+        """What Outlast has noticed on the machines, for their logs."""
+        self.owed: dict[str, list[str]] = {}
+        """The units that ran on a machine before it booted, and have not been seen since."""
+        self.left_down: set[str] = set()
+        """The nodes whose server only an operator may start."""
+
+    async def pin(self) -> None:
+        """Record which machines without a node were attached. One that does not answer is refused until the next."""
+        try:
+            await asyncio.gather(*map(self.agent, self._others), return_exceptions=True)
+        finally:
+            await self.close()
+        write_atomic(
+            self._identities, json.dumps({name: state.identity for name, state in self.states.items()})
+        )
 
     async def open(self, *, recover: bool) -> None:
         """Start all agents. Failures are recorded in ``problems``.
@@ -89,9 +148,11 @@ class Machines:
         async def enter(name: str) -> None:
             try:
                 agent = await self.agent(name)
+                if name in self._others:
+                    await self._identify(name)
                 if recover and await agent.ask("recover", self._attached.command_timeout_s):
                     self.recovered.append(f"a fault on {name}")
-                if name != HERE:
+                if name in self._nodes:
                     with contextlib.suppress(psycopg.Error, OSError):  # retried when its server is needed
                         await self._identify(name)
             except HostError as error:
@@ -104,6 +165,8 @@ class Machines:
         """Stop all agents and tunnels. Each agent undoes its faults that are still active."""
         agents, self._agents = self._agents, {}
         tunnels, self.tunnels = self.tunnels, {}
+        self.owed.clear()
+        self.left_down.clear()
         await asyncio.gather(
             *(agent.close() for agent in agents.values()), *(tunnel.close() for tunnel in tunnels.values())
         )
@@ -140,24 +203,81 @@ class Machines:
 
     async def agent(self, name: str) -> CarriedAgent:
         """Return a machine's agent, starting a new one if the connection was lost. Raises HostError."""
+        if name not in self.access:
+            raise HostError(f"Outlast has no access to {name}; set `via` for the host")
         async with self._starting[name]:
             if name in self._agents and not self._agents[name].is_connected:
                 await self._agents.pop(name).close()
                 self._facts.pop(name, None)
             if name not in self._agents:
                 self._agents[name] = await CarriedAgent.start(name, self.access[name])
+                self._is_new.add(name)
+            if name in self._is_new:
+                self._note_state(name, MachineState(**await self._agents[name].ask("machine")))
+                self._is_new.discard(name)
             return self._agents[name]
 
+    def _note_state(self, name: str, state: MachineState) -> None:
+        before = self.states.get(name, state)
+        if before.boot != state.boot:
+            if before.identity != state.identity:
+                raise HostError(f"{name}: `via` now leads to another machine")
+            self.reboots[name, before.boot] = now_ns() - int(state.uptime_s * NS_PER_S)
+        self.states[name] = state
+
+    async def state(self, name: str) -> MachineState:
+        """Ask a machine for its state now. Raises HostError."""
+        return MachineState(**await (await self.agent(name)).ask("machine"))
+
+    async def holder_of(self, place: str) -> str | None:
+        """Return the machine that has an IPv4 address now. A frozen one still has it, so the others come first.
+
+        Args:
+            place: The address, or its name on this machine.
+        """
+        if named := [node.name for node in self._attached.nodes if node.host == place]:
+            return named[0]
+        try:
+            address = await asyncio.to_thread(socket.gethostbyname, place)
+        except (OSError, UnicodeError):
+            return None
+        for name in sorted((name for name in self.access if name != HERE), key=self.broken.__contains__):
+            with contextlib.suppress(HostError):
+                if not is_local(address) and address in (await self.state(name)).addresses:
+                    return name
+        return None
+
+    async def await_answer(self, name: str, *, after_boot: str = "") -> None:
+        """Wait for a machine that may be rebooting. Raises HostError.
+
+        Args:
+            after_boot: The ID of a boot that must have ended.
+        """
+
+        async def unmet() -> str:
+            try:
+                trouble = "it has not rebooted" if (await self.state(name)).boot == after_boot else ""
+            except HostError as error:
+                trouble = error.message
+            await asyncio.sleep(_RECONNECT_S if trouble else 0)
+            return trouble
+
+        is_container = str(self.access[name].via).startswith(DOCKER)
+        try:
+            await wait_for(unmet, 0 if is_container else unscaled(BOOT_S), f"{name} to answer")
+        except ClusterError as error:
+            raise HostError(error.message) from None
+
     async def facts(self, node: str) -> MachineFacts:
-        """Return what is known of a node's machine. Raises HostError."""
+        """Return what is known of a machine. Raises HostError."""
         await self.agent(node)
         try:
             return self._facts.get(node) or await self._identify(node)
         except (psycopg.Error, OSError) as error:
             raise HostError(f"{node} is unreachable: {one_line(error)}") from error
 
-    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Prove again that each server runs on the machine that its ``via`` leads to. Raises HostError."""
+    async def verify(self, servers: Iterable[str]) -> None:
+        """Prove again that ``via`` leads to the right machine for each of these names. Raises HostError."""
         for node in servers:
             self._facts.pop(node, None)
             await self.facts(node)
@@ -180,19 +300,53 @@ class Machines:
                 return f"Outlast has no access to the machine of {node.name}; set `via` for the node, or add a hook"
         if self.problems or not filters:
             return next(iter(self.problems.values()), None)
+        return next(
+            filter(None, (self.cannot_filter(name) for name in self._nodes if name in self._facts)), None
+        )
+
+    def cannot_filter(self, name: str) -> str | None:
+        """Return why packets cannot be dropped on a machine whose facts are known, or None."""
         networks = [
             remote_agent.capabilities()["network"],
             *(facts.network for facts in self._facts.values()),
         ]
-        for name, facts in self._facts.items():
-            if not facts.net_admin:
-                return f"{name}: dropping packets requires CAP_NET_ADMIN; log in as root, or set `sudo: true`"
-            if networks.count(facts.network) > 1:
-                return f"{name} shares its network stack with another node, or with Outlast"
+        if not self._facts[name].net_admin:
+            return f"{name}: dropping packets requires CAP_NET_ADMIN; log in as root, or set `sudo: true`"
+        if networks.count(self._facts[name].network) > 1:
+            return f"{name} shares its network stack with another node, or with Outlast"
         return None
+
+    def ssh_callers(self, name: str) -> tuple[set[int], list[tuple[str, int]]]:
+        """Return the ports and callers that a packet filter must spare. See ``ruleset.silence_table``.
+
+        Outlast may need a second session to undo a fault. If it comes through a host of the cluster, only the
+        present one is spared, because that host's own sessions must not get through.
+        """
+        sessions = self.states[name].sessions
+        inside = {
+            address for other, state in self.states.items() if other != HERE for address in state.addresses
+        }
+        callers = [(peer, peer_port if peer in inside else 0) for peer, peer_port, _own, _port in sessions]
+        return {port for _peer, _peer_port, _own, port in sessions}, callers
+
+    async def _identify_other(self, name: str) -> MachineFacts:
+        """Prove that ``via`` leads to the machine that was attached. A clone has its identity, but not its address."""
+        state, address = await self.state(name), self._attached.host(name).address
+        pinned = json.loads(self._identities.read_text()) if self._identities.exists() else {}
+        if pinned.get(name) != state.identity:
+            raise HostError(
+                f"{name}: `via` does not lead to the machine that was attached; attach the cluster again"
+            )
+        if address and ":" not in address and address not in state.addresses:
+            raise HostError(f"{name}: the machine that `via` leads to does not have the address {address}")
+        abilities = await (await self.agent(name)).ask("capabilities")
+        self._facts[name] = MachineFacts("", address, next(iter(abilities["ssh_ports"]), 0), **abilities)
+        return self._facts[name]
 
     async def _identify(self, name: str) -> MachineFacts:
         """Prove that ``via`` leads to the node's machine: the agent must find the backend of a new connection there."""
+        if name not in self._nodes:
+            return await self._identify_other(name)
         agent, timeout_s = await self.agent(name), scaled(ANSWER_TIMEOUT_S)
         async with await self._servers.connect(name, timeout_s=scaled(2.0)) as connection:
             ((pid, client_port, address, port),) = await fetch_within(connection, _BACKEND, timeout_s)
@@ -201,6 +355,6 @@ class Machines:
             )
         if not directory:
             raise HostError(f"{name}: PostgreSQL is not running on the machine specified by `via`")
-        address = self._attached.node(name).address or address or ""
+        address = self._attached.node(name).address or self._attached.host(name).address or address or ""
         self._facts[name] = MachineFacts(directory, address, port, **await agent.ask("capabilities"))
         return self._facts[name]

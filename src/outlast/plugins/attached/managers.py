@@ -77,8 +77,8 @@ class ApiSecrets(Protocol):
         """Return the user and the password, if there are any. Raises UnavailableError."""
         ...
 
-    async def context(self) -> ssl.SSLContext:
-        """Return the context for https. Raises OSError."""
+    async def context(self) -> ssl.SSLContext | None:
+        """Return the context for https, or None to use the user's certificates. Raises OSError."""
         ...
 
 

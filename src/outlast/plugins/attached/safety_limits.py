@@ -56,6 +56,10 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
             f"{drill.name} runs for {drill.duration_s:g} s, but limits.duration is {limits.duration_s:g} s",
             hint="shorten the run, or raise the limit in the cluster file and attach it again",
         )
+    if not attached.hosts and any("entry-host" in str(entry.on) for entry in drill.timeline):
+        raise UnavailableError(
+            f"{drill.name} uses the target entry-host, but the cluster file lists no hosts"
+        )
     workloads = dict(drill.workload)
     for name, spec in drill.workload.items():
         workload = WORKLOADS[name]

@@ -9,7 +9,9 @@ import logging
 import shutil
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
+from contextvars import ContextVar
 from dataclasses import replace
+from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
 import psycopg
@@ -22,7 +24,7 @@ from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableE
 from outlast.files import exclusive_lock, write_atomic
 from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
-from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, AttachedSpec, attached
+from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, NO_PASSWORD, AttachedSpec, attached
 from outlast.plugins.attached.sync_mode import UNKNOWN
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
@@ -39,6 +41,22 @@ IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
 """A marker file in the lab directory. It exists from before the schema is created until after it is dropped."""
 CLEANING_TIMEOUT_S: Final = 120.0
+_RESERVED: Final[ContextVar[Path | None]] = ContextVar("reserved", default=None)
+_QUALIFIED: Final = (
+    "append",
+    "bank",
+    "counter",
+    "list-append",
+    "long-fork",
+    "register",
+    "rw-register",
+    "set",
+)
+"""The workloads whose statements use nothing but their ``tables``, so that ``WorkerConfig.schema`` confines them."""
+_CLIENT_RIGHTS: Final = f"""
+SELECT current_schemas(false)::text[], current_user, current_database(),
+  (SELECT pg_has_role(nspowner, 'USAGE') FROM pg_namespace WHERE nspname = '{LOAD_NAME}')
+"""
 
 
 @runtime_checkable
@@ -84,14 +102,20 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
 
 
 @contextlib.asynccontextmanager
-async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> AsyncIterator[None]:
+async def reserved(
+    cluster: AttachedServers, *, cleaning: bool = False, for_sessions: bool = False
+) -> AsyncIterator[None]:
     """Lock the cluster against other commands on this machine. Raises UnavailableError if one is using it.
 
     Args:
         cleaning: Whether this process is cleaning up after a killed command. If so, the next command waits
             for it instead of failing.
+        for_sessions: Whether the with block may open sessions of its own, as an assessment does for its drills.
     """
     folder, name = cluster.lab.folder, cluster.lab.name
+    if _RESERVED.get() == folder:
+        yield
+        return
     busy = f"Outlast is still cleaning up {name} after a command that was killed"
     async with contextlib.AsyncExitStack() as stack, contextlib.AsyncExitStack() as turn:
         await turn.enter_async_context(exclusive_lock(folder / "cleaning.lock", CLEANING_TIMEOUT_S, busy))
@@ -106,6 +130,8 @@ async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> Async
             turn.push_async_callback(stack.aclose)  # so that the next command finds the cluster free
         else:
             await turn.aclose()
+        if for_sessions:
+            stack.callback(_RESERVED.reset, _RESERVED.set(folder))
         yield
 
 
@@ -304,28 +330,53 @@ async def _wait_until_unused(primary: Connection) -> None:
         ) from None
 
 
+def require_confined(cluster: AttachedServers, workloads: Sequence[WorkloadSpec]) -> None:
+    """Raise UnavailableError unless the route confines its clients, or the workloads name their schema.
+
+    Args:
+        workloads: Empty if something else will use the route, such as a test of the user's.
+    """
+    if cluster.route_refusal and not (workloads and all(spec.name in _QUALIFIED for spec in workloads)):
+        raise UnavailableError(
+            f"clients cannot be confined to the schema {LOAD_NAME}: {cluster.route_refusal}",
+            hint=f"through this pooler, use one of the workloads {', '.join(_QUALIFIED)}; or put a dedicated user "
+            f"in `clients`, and run ALTER ROLE ... SET search_path = {LOAD_NAME} for that user",
+        )
+
+
 async def _search_path(dsn: str) -> str:
-    async with await open_connection(dsn, autocommit=True) as client:
-        ((schemas,),) = await fetch_within(client, "SELECT current_schemas(false)::text[]", SQL_TIMEOUT_S)
+    """Return a client's search path. Raises UnavailableError if it cannot use the workload's schema."""
+    async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
+        ((schemas, user, database, owns),) = await fetch_within(client, _CLIENT_RIGHTS, SQL_TIMEOUT_S)
+    if owns is False:
+        raise UnavailableError(
+            f"the clients' role {user} cannot use the schema {LOAD_NAME}",
+            hint=f"set `user` in the cluster file to {user}, or to a role with CREATEROLE",
+        )
+    if owns is None:
+        raise UnavailableError(
+            f"the clients reach the database {database}, which does not have the schema {LOAD_NAME}",
+            hint="`database` and `clients` in the cluster file must lead to the same database",
+        )
     return ", ".join(schemas)
 
 
 async def _check_route(cluster: AttachedServers) -> None:
     """Choose connection options that confine clients to the workload's schema. A pooler may reject or ignore them."""
-    reason = ""
     for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):
-        cluster.route_options = options
+        cluster.route_options, failure = options, None
         dsn = make_conninfo(cluster.routes()[0].dsn, connect_timeout=int(scaled(IDLE_TIMEOUT_S)))
         try:
             paths = {await _search_path(own) for own in await cluster.machines.client_dsns(dsn)}
         except (psycopg.Error, OSError) as error:
-            reason = reason or one_line(error)
+            failure = one_line(error)
             continue
-        if paths == {LOAD_NAME}:
+        others = paths - {LOAD_NAME}
+        cluster.route_refusal = f"their search_path is {max(others) or 'empty'}" if others else ""
+        if not others:
             return
-        reason = f"their search_path is {max(paths - {LOAD_NAME}) or 'empty'}"
-    raise UnavailableError(
-        f"clients cannot be confined to the schema {LOAD_NAME}: {reason}",
-        hint="if clients connect through a pooler, put a dedicated user in `clients`, and run ALTER ROLE ... SET "
-        f"search_path = {LOAD_NAME} for that user",
-    )
+    if failure is not None:
+        raise UnavailableError(
+            f"the workload's clients cannot connect: {failure}",
+            hint=f"check `clients` in the cluster file, and {NO_PASSWORD}",
+        )

@@ -9,12 +9,13 @@ import contextlib
 import ipaddress
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Annotated, ClassVar, Final, Literal
 
-from pydantic import BeforeValidator, Field, PlainValidator, model_validator
+from pydantic import BeforeValidator, Field, PlainSerializer, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, Sync
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, Sync
 from outlast.config.document import Document, did_you_mean, kind_of, read_document
 from outlast.config.fields import (
     STRICT,
@@ -32,7 +33,9 @@ from outlast.config.fields import (
 )
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError, UnavailableError
+from outlast.hosts.attached.transport import SSH, MachineAccess
 from outlast.hosts.base import Lab
+from outlast.plugins.attached._ssh.secrets import HostSecrets, host_secrets
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.managers import (
     ATTACHMENTS,
@@ -58,6 +61,22 @@ GRANTS: Final[Mapping[str, str]] = {
 }
 """The actions that the user can allow on an attached cluster, besides ``faults=NAME``."""
 
+ALL_FAULTS: Final = "faults=all"
+"""Allows every offered fault and switchovers. It never implies ``shared=HOST``."""
+
+OTHER_WRITERS: Final = "other-writers"
+"""Allows an assessment although other clients write to the cluster."""
+
+PERMISSIONS: Final = f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}"
+"""Everything that ``--allow`` accepts, for messages."""
+
+_MEANINGS: Final = {
+    **GRANTS,
+    "faults": "Outlast injects this fault",
+    "shared": "faults may disrupt what this host does for another cluster",
+    OTHER_WRITERS: "the drills can lose the commits of other clients",
+}
+
 OFFERED_FAULTS: Final = (
     "backend_terminate",
     "host_frozen",
@@ -69,11 +88,21 @@ OFFERED_FAULTS: Final = (
 )
 """Faults that need no hook."""
 
+OBSERVED: Final = "observed: "
+"""The start of a reason in ``shared`` that Outlast found itself, and replaces when it observes the host again."""
+
+_UNIT_FAULTS: Final = ("host_shutdown", "service_stop")
+"""Further faults that need no hook, if ``hosts`` lists systemd units."""
+
+DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
+
 LOCAL: Final = "local"
 """The entry in ``client_machines`` for the machine that Outlast runs on."""
 
 _SECRET: Final = re.compile(r"(?i)\bpassword\s*=|://[^/@\s]*:[^/@\s]+@")
 _VIA: Final = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?|docker://\w[\w.-]*")
+_NO_UNIT: Final = "none"
+"""How a file writes an empty unit, because empty values are left out."""
 _HOST: Final = re.compile(r"[^\s,'\"\\=]+")
 
 
@@ -89,10 +118,13 @@ def _grants(value: object) -> tuple[str, ...]:
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
     for word in (word.strip() for entry in value for word in str(entry).split(",")):
-        continues = word not in GRANTS and "=" not in word and bool(grants) and grants[-1] not in GRANTS
-        grant = f"faults={word}" if continues else word
-        if grant not in GRANTS and not re.fullmatch(r"faults=[a-z_]+", grant):
-            raise ValueError(f"must be one of {', '.join(GRANTS)}, faults=NAME, got {kind_of(word)}")
+        if word in GRANTS or word == OTHER_WRITERS:
+            grants.append(word)
+            continue
+        continues = "=" not in word and bool(grants) and "=" in grants[-1]
+        grant = f"{grants[-1].partition('=')[0]}={word}" if continues else word
+        if not re.fullmatch(r"faults=[a-z_]+|shared=[\w-]+", grant):
+            raise ValueError(f"must be one of {PERMISSIONS}, got {kind_of(word)}")
         grants.append(grant)
     return tuple(dict.fromkeys(grants))
 
@@ -141,6 +173,12 @@ def _member(value: object) -> str:
     raise ValueError(f"must be an IPv4 address and a port, such as 10.0.0.5:2379, got {kind_of(value)}")
 
 
+def _unit(value: object) -> str:
+    if not isinstance(value, str) or not re.fullmatch(r"(\w[\w@.:-]*)?", value):
+        raise ValueError(f"must be the name of a systemd unit, such as patroni, got {kind_of(value)}")
+    return "" if value == _NO_UNIT else value
+
+
 def _pem_path(value: object) -> str:
     if not isinstance(value, str) or "-----BEGIN" in value or not value.isprintable():
         raise ValueError("must be the path of a PEM file, not its content")
@@ -163,6 +201,7 @@ def _manager(value: object) -> str:
 Manager = Annotated[str, PlainValidator(_manager)]
 _Argv = Annotated[tuple[str, ...], BeforeValidator(_argv)]
 _PemPath = Annotated[str, PlainValidator(_pem_path)]
+_Unit = Annotated[str, PlainValidator(_unit), PlainSerializer(lambda unit: unit or _NO_UNIT)]
 _Count = Annotated[int, PlainValidator(whole(0, 10**15))]
 
 
@@ -243,17 +282,46 @@ class AttachedNode:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class AttachedHost:
+    """A machine of the cluster. A node's machine has the node's name.
+
+    Attributes:
+        via: How to run commands on it. See hosts/attached/transport.py.
+        address: The address at which the other machines reach it.
+        units: The systemd unit of each program that it runs, such as ``{patroni: patroni@15-main}``. The unit is
+            "" for a program that has none of its own, such as a PostgreSQL that Patroni starts.
+        virtual_addresses: The addresses that it may hold, and that move to another machine if it fails.
+        shared: The programs that also serve another cluster, or may do so, each with the reason.
+    """
+
+    name: Name
+    via: Annotated[str | tuple[str, ...], BeforeValidator(_via)] = ""
+    address: Address = ""
+    units: Mapping[Line, _Unit] = Field(default_factory=dict)
+    virtual_addresses: tuple[Address, ...] = ()
+    shared: Mapping[Line, Line] = Field(default_factory=dict)
+
+    def with_observed(self, shared: Mapping[str, str]) -> AttachedHost:
+        """Return a copy with new observations in ``shared``. The entries that the user wrote are kept."""
+        stated = {program: why for program, why in self.shared.items() if not why.startswith(OBSERVED)}
+        return replace(self, shared={**shared, **stated})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedSpec:
     """The description of a user's own cluster. Invalid values raise pydantic.ValidationError.
 
     Attributes:
         monitor: The connection string of the manager's monitor.
         compose: The Docker Compose project that the cluster runs in, whose containers hold its passwords.
+        hosts: Every machine, including the nodes'. It is empty if the cluster was attached by a DSN or a URL.
         system_id: The PostgreSQL system identifier, which is pinned when the cluster is attached.
         scope: The manager's name for the cluster, pinned like ``system_id``.
         api_ca: With ``api_cert`` and ``api_key``, the certificate files for the manager's API. See
             ``ApiTls``.
         user: The database user, or "" for libpq's default.
+        borrows_password: Whether each command reads the superuser's password from Patroni's configuration on
+            the hosts. libpq's own passwords come first.
         connection: Additional libpq parameters for every server.
         clients: The connection string that workload clients use instead of a list of all nodes, for example
             that of a balancer.
@@ -278,6 +346,7 @@ class AttachedSpec:
     monitor: Line = ""
     compose: Line = ""
     nodes: tuple[AttachedNode, ...]
+    hosts: tuple[AttachedHost, ...] = ()
     system_id: Line = ""
     scope: Line = ""
     api_ca: _PemPath = ""
@@ -285,6 +354,7 @@ class AttachedSpec:
     api_key: _PemPath = ""
     database: Line = "postgres"
     user: Line = ""
+    borrows_password: Switch = False
     connection: Mapping[str, Line] = Field(default_factory=dict)
     clients: Line = ""
     client_machines: tuple[Annotated[str | tuple[str, ...], BeforeValidator(_client_machine)], ...] = ()
@@ -311,9 +381,11 @@ class AttachedSpec:
     def __post_init__(self) -> None:
         if not self.nodes:
             raise problem("a cluster must have at least one node", "nodes")
-        for at, node in enumerate(self.nodes):
-            if any(node.name == other.name for other in self.nodes[:at]):
-                raise problem(f"duplicate node name {node.name!r}", "nodes", at, "name")
+        for kind, listed in (("node", self.nodes), ("host", self.hosts)):
+            names = [entry.name for entry in listed]
+            for at, name in enumerate(names):
+                if name in names[:at]:
+                    raise problem(f"duplicate {kind} name {name!r}", f"{kind}s", at, "name")
         for key in ("monitor", "clients"):
             if _SECRET.search(getattr(self, key)):
                 raise problem("must not contain a password", key, hint=NO_PASSWORD)
@@ -327,6 +399,8 @@ class AttachedSpec:
                 )
         if self.attachment and (missing := self.attachment.missing(self.access)):
             raise problem(missing, "manager")
+        if self.borrows_password and self.secrets is None:
+            raise problem("requires a node whose host runs Patroni, under hosts", "borrows_password")
         if self.scope and self.attachment is None:
             raise problem("a scope requires a cluster manager, and none is configured", "scope")
         if self.tls and not self.access.apis:
@@ -334,6 +408,14 @@ class AttachedSpec:
                 "this setting applies to a cluster manager's API, but no node has an api URL",
                 next(iter(self.tls.keys_given())),
             )
+        self._check_grants()
+
+    def _check_grants(self) -> None:
+        hosts = [host.name for host in self.hosts]
+        for name in self._granted("shared"):
+            if name not in hosts:
+                hint = f"its hosts: {', '.join(hosts)}" if hosts else None
+                raise problem(f"shared={name} names no host of this cluster", "allow", hint=hint)
         for name in self.faults:
             if name not in (*self.offered_faults, *self.hooks):
                 hint = f"available faults: {', '.join(self.offered_faults)}; any other fault requires a hook"
@@ -347,12 +429,35 @@ class AttachedSpec:
     @property
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that need no hook."""
-        return OFFERED_FAULTS
+        has_units = any(unit for host in self.hosts for unit in host.units.values())
+        return (*OFFERED_FAULTS, *_UNIT_FAULTS) if has_units else OFFERED_FAULTS
+
+    @property
+    def manager_program(self) -> str:
+        """The manager's program on each node, or ""."""
+        return self.attachment.process if self.attachment else ""
+
+    @property
+    def host_names(self) -> tuple[str, ...]:
+        """The names of all machines, the nodes' first."""
+        return tuple(dict.fromkeys(entry.name for entry in (*self.nodes, *self.hosts)))
+
+    @property
+    def dcs_hosts(self) -> tuple[str, ...]:
+        """The machines that run a member of the DCS. ``dcs`` tells Consul's servers from its other agents."""
+        hosts = [host for host in self.hosts if not host.units.keys().isdisjoint(DCS_PROGRAMS)]
+        listed = {member.partition(":")[0] for member in self.dcs}
+        servers = [host for host in hosts if "consul" not in host.units or host.address in listed]
+        return tuple(host.name for host in servers or hosts)
 
     @property
     def faults(self) -> tuple[str, ...]:
         """The names of the faults that are allowed."""
-        return tuple(grant.removeprefix("faults=") for grant in self.allow if grant not in GRANTS)
+        named = [name for name in self._granted("faults") if name != "all"]
+        return tuple(dict.fromkeys((*named, *(self.offered_faults if ALL_FAULTS in self.allow else ()))))
+
+    def _granted(self, kind: str) -> list[str]:
+        return [grant.removeprefix(f"{kind}=") for grant in self.allow if grant.startswith(f"{kind}=")]
 
     @property
     def attachment(self) -> SwitchoverAttachment | None:
@@ -373,8 +478,24 @@ class AttachedSpec:
             self.scope,
             self.tls,
             places,
-            clients=self.clients,
+            self.secrets,
+            self.clients,
         )
+
+    @property
+    def secrets(self) -> HostSecrets | None:
+        """The logins on the SSH hosts that run this cluster's Patroni, or None if there are no such hosts."""
+        nodes = {node.name for node in self.nodes}
+        hosts = tuple(
+            (self.machine_access(host.name), host.units["patroni"])
+            for host in self.hosts
+            if host.name in nodes and "patroni" in host.units and str(host.via).startswith(SSH)
+        )
+        return host_secrets(hosts, self.tls) if hosts else None
+
+    def machine_access(self, name: str) -> MachineAccess:
+        """Return how to run commands on a machine. Raises KeyError."""
+        return MachineAccess(self.host(name).via, self.python, self.sudo, self.ssh_options)
 
     @property
     def tls(self) -> ApiTls:
@@ -384,6 +505,19 @@ class AttachedSpec:
     def node(self, name: str) -> AttachedNode:
         """Return one of its nodes. Raises KeyError."""
         return {node.name: node for node in self.nodes}[name]
+
+    def host(self, name: str) -> AttachedHost:
+        """Return a machine, even that of a node which ``hosts`` does not list. Raises KeyError."""
+        if listed := next((host for host in self.hosts if host.name == name), None):
+            return listed
+        node = self.node(name)
+        return AttachedHost(name=name, via=node.via, address=node.address)
+
+    def allows(self, act: str) -> bool:
+        """Return whether an action, such as ``switchover``, ``faults=NAME`` or ``shared=HOST``, is allowed."""
+        if act.startswith("faults=") and act.removeprefix("faults=") in self.faults:
+            return True
+        return act == "look" or act in self.allow or (act == "switchover" and ALL_FAULTS in self.allow)
 
     def require(self, act: str) -> None:
         """Raise UnavailableError unless an action is allowed."""
@@ -395,16 +529,15 @@ class AttachedSpec:
 
         Read-only access (``look``) is always allowed.
         """
-        if act == "look" or act in self.allow:
+        if self.allows(act):
             return None
-        if act not in GRANTS and not act.startswith("faults="):
+        if (meaning := _MEANINGS.get(act.partition("=")[0])) is None:
             return UnavailableError(
                 f"{act or 'this command'} is not available for {self.name}, because it is an attached cluster",
-                hint=f"use status, psql or doctor to inspect it; --allow accepts {', '.join(GRANTS)}, faults=NAME",
+                hint=f"use status, psql or doctor to inspect it; --allow accepts {PERMISSIONS}",
             )
         return UnavailableError(
-            f"{self.name} is an attached cluster, and {act} has not been allowed "
-            f"({GRANTS.get(act, 'Outlast injects this fault')})",
+            f"{self.name} is an attached cluster, and {act} has not been allowed ({meaning})",
             hint=f"to allow it, run outlast attach {self.name} --allow {act}",
         )
 
@@ -414,10 +547,13 @@ class AttachedSpec:
             NodeSpec(name=node.name, role="standby" if at else "primary")
             for at, node in enumerate(self.nodes)
         )
+        others = [name for name in self.host_names[len(nodes) :] if name not in self.dcs_hosts]
         return ClusterSpec(
             name=self.name,
             system=ATTACHED,
             nodes=nodes,
+            dcs=tuple(NodeSpec(name=name) for name in self.dcs_hosts),
+            services=tuple(ServiceSpec(name=name, kind="host") for name in others),
             sync="off" if self.sync == "unknown" else self.sync,
             # Only a label, which must be valid in a lab: connections use the real name.
             database=as_name(self.database).replace("template1", "template-1"),

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 
+from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
+from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
 from outlast.systems.on_demand import on_demand
-from outlast.systems.registry import unknown_system
+from outlast.systems.registry import system, unknown_system
 from outlast.systems.system import System
 
 
@@ -25,6 +28,11 @@ class AttachedSystem(System[AttachedCluster]):
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
         """Return the cluster that a lab records."""
+        if (lab.folder / RECORD).exists():
+            # imported lazily: it loads the faults and Docker's client
+            from outlast.plugins.attached._containers.cluster import ScratchCluster
+
+            return ScratchCluster(lab, spec, attached(lab))
         return attached_cluster(lab, spec, attached(lab))
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -33,6 +41,17 @@ class AttachedSystem(System[AttachedCluster]):
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Return True: the settings of the user's cluster are unknown."""
         return True
+
+    def _loop_query(self, spec: ClusterSpec) -> str:
+        lab = lookup.open_lab(spec.name, lookup.LOOK)
+        if (lab.folder / RECORD).exists():
+            return system(json.loads((lab.folder / RECORD).read_text())["manager"])._loop_query(spec)
+        cluster = attached(lab)
+        return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
+
+    def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
+        """Any host may have the clients' address."""
+        return tuple(member.name for member in spec.members()) if target == "entry-host" else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         raise unknown_system(self.name)

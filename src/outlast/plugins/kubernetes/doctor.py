@@ -124,7 +124,7 @@ def _action(
 ) -> Diagnosis:
     """Diagnose one action. An impossible action is a problem only if the user allowed it and so intends to use it."""
     grant, check = (name, name) if name in GRANTS else (f"faults={name}", f"fault {name}")
-    is_allowed = grant in cluster.attached.allow
+    is_allowed = cluster.attached.allows(grant)
     if reason and is_allowed:
         return Diagnosis(check, CheckState.BAD, f"allowed, but not possible: {reason}", remedy)
     if reason:

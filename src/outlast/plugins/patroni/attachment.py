@@ -209,7 +209,8 @@ class PatroniManager:
             OSError: The secrets cannot be read.
         """
         if self._context is None and any(url.startswith(HTTPS) for url in self._urls.values()):
-            self._context = await self._secrets.context() if self._secrets else tls_context(self._tls)
+            self._context = await self._secrets.context() if self._secrets else None
+            self._context = self._context or tls_context(self._tls)
         return PatroniApi(name, self._urls[name].rstrip("/"), tls=self._context)
 
     async def _get(self, name: str, path: str, timeout_s: float = LOOK_TIMEOUT_S) -> http.Answer:

@@ -20,6 +20,7 @@ def add_headline(out: Lines, assessment: Assessment) -> None:
     indent = (" " * len(label[0]), "")
     out.prose(early_end(assessment), "bold yellow", indent)
     out.prose(assessment.cluster, "dim", indent)
+    out.prose(f"Tested {assessment.place}." if assessment.place else "", "dim", indent)
     out.prose(versions_line(assessment.versions), "dim", indent)
     out.prose(unobserved_line(assessment.unobserved), "yellow", indent)
     for assumption in assessment.assumed:
@@ -52,4 +53,5 @@ def _early_text(assessment: Assessment) -> str:
         reason = f"{sentence(failing[0].failure)} {sentence(failing[0].summary)}"
     else:
         reason = f"The review found {counted(assessment.review, 'error')} in your files."
-    return f"{reason} The assessment goes on, to test the other failures and a fix."
+    rest = "the other failures" if assessment.in_place else "the other failures and a fix"
+    return f"{reason} The assessment goes on, to test {rest}."

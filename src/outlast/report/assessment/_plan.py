@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from rich.console import Console
 
 from outlast.history._assessment_plan import AssessmentPlan, PlannedFailure
+from outlast.history.assessment import UntestedItem
 from outlast.report.assessment._columns import add_columns
 from outlast.report.assessment._with_fix import AFTER_HEALING
 from outlast.report.assessment.wording import count, elapsed, sentence
@@ -16,21 +19,30 @@ def print_plan(console: Console, plan: AssessmentPlan) -> None:
     out = Lines(console)
     out.width = min(out.width, WIDTH_MAX)
     total = elapsed(sum(failure.expected_s for failure in plan.failures))
-    out.prose(
-        f"This would test {count(len(plan.failures), 'failure')}, in about {total} if run one at a time.",
-        "bold",
+    pace = (
+        f"{plan.place}, one at a time, in about {total}"
+        if plan.place
+        else f"in about {total} if run one at a time"
     )
+    out.prose(f"This would test {count(len(plan.failures), 'failure')}, {pace}.", "bold")
     out.prose(plan.cluster, "dim")
     out.line()
     header = [(text, "bold") for text in ("Name", "Failure", "Limit", "Takes")]
     add_columns(out, [header, *map(_row, plan.failures)], wrapped=1)
     if any(failure.after_healing for failure in plan.failures):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
-    if plan.not_tested:
-        out.heading("Not tested")
-    for item in plan.not_tested:
-        out.prose(sentence(f"{item.what}: {item.reason}"), lead=("   - ", "dim"))
+    _add_untested(out, "Excluded, so the result cannot be a pass", plan.excluded)
+    _add_untested(out, "Not tested", plan.not_tested)
     out.print()
+
+
+def _add_untested(out: Lines, heading: str, items: Sequence[UntestedItem]) -> None:
+    """Add a list that gives each reason once."""
+    if items:
+        out.heading(heading)
+    for reason in dict.fromkeys(item.reason for item in items):
+        subjects = "; ".join(item.what for item in items if item.reason == reason)
+        out.prose(sentence(f"{subjects}: {reason}"), lead=("   - ", "dim"))
 
 
 def _row(failure: PlannedFailure) -> list[Span]:

@@ -27,7 +27,7 @@ from outlast.report.assessment.findings import (
     is_intended_wait,
     rerun_result,
 )
-from outlast.report.assessment.summary import untested_by_reason
+from outlast.report.assessment.summary import untested_by_reason, unverified_advice
 from outlast.report.assessment.wording import count, listed, sentence
 from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
 
@@ -225,7 +225,7 @@ class SummaryScreen:
         self._text(change_text(remedy), out.label("Settings"), lines_max, style)
         self._text(rerun_result(remedy), out.label("Result"), self._room.lines, style)
         if not remedy.verified:
-            out.field("Next", "Apply it to a copy of your files, and assess that before you roll it out.")
+            out.field("Next", unverified_advice(self._assessment))
         self._text(sentence(remedy.cost), out.label("Cost"), lines_max)
 
 

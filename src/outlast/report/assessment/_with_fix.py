@@ -22,7 +22,11 @@ def change_text(remedy: TriedRemedy) -> str:
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
     """Return the data loss and the downtime of a failure with the change."""
-    after = next((one for one in assessment.tested_with_fix if one.name == name), None)
+    return result_cell(next((one for one in assessment.tested_with_fix if one.name == name), None))
+
+
+def result_cell(after: TestedFailure | None) -> RecoveryCell:
+    """Return the data loss and the downtime of a failure in one cell."""
     if after is None:
         return RecoveryCell("not run", None)
     loss = (
@@ -80,4 +84,6 @@ def apply_command(assessment: Assessment) -> str:
 
     It needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
     """
-    return f"git apply --unidiff-zero {shlex.quote(assessment.patch_file)}" if assessment.patch_file else ""
+    if not assessment.patch_file or assessment.in_place:
+        return ""
+    return f"git apply --unidiff-zero {shlex.quote(assessment.patch_file)}"

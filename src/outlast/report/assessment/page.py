@@ -5,6 +5,7 @@ from __future__ import annotations
 from outlast.history.assessment import Assessment
 from outlast.report._review import merged
 from outlast.report.assessment import _with_fix, recovery, summary, wording
+from outlast.report.assessment._before_after import before_after
 from outlast.report.assessment._exceptions import acceptance_notes, listed_failures
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import finding_entries, rerun_result
@@ -25,6 +26,8 @@ def html(assessment: Assessment) -> str:
         label=summary._verdict_label(assessment),
         acceptance_notes=list(acceptance_notes(assessment)),
         early_end=summary.early_end(assessment),
+        unverified_advice=summary.unverified_advice(assessment),
+        before_after=before_after(assessment),
         started=summary.started_at(assessment),
         rows=recovery.recovery_rows(assessment),
         footnotes=recovery.footnotes(assessment),

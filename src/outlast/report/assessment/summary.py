@@ -37,6 +37,8 @@ def answer(assessment: Assessment) -> str:
     """Return the result in one sentence, and what it covers if that is not the whole list."""
     if not assessment.not_selected:
         return _result(assessment)
+    if not assessment.only:
+        return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list. {_result(assessment)}"
     total = len(assessment.only) + len(assessment.not_selected)
     return f"This covers only {len(assessment.only)} of the {total} failures. {_result(assessment)}"
 
@@ -154,7 +156,26 @@ def _fixes(fixed: int, total: int) -> str:
 
 def early_end(assessment: Assessment) -> str:
     """Return why the results are incomplete, or "" if the assessment ran to its end."""
-    return _ENDED_EARLY.get(assessment.ended, "")
+    reasons = [_ENDED_EARLY.get(assessment.ended, "")]
+    if assessment.stopped:
+        lead = (
+            "The assessment had to stop"
+            if assessment.ended == "stopped"
+            else "The cluster needs your attention"
+        )
+        reasons.append(f"{lead}: {assessment.stopped}")
+    elif assessment.in_place and assessment.ended != "complete":
+        reasons.append("The cluster is healthy. Add --resume to go on.")
+    return " ".join(filter(None, reasons))
+
+
+def unverified_advice(assessment: Assessment) -> str:
+    """Return what to do with a change that is not verified."""
+    if assessment.in_place:
+        return (
+            "Follow the steps, and run the same command again. It then shows each failure before and after."
+        )
+    return "Apply it to a copy of your files, and assess that before you roll it out."
 
 
 def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:

@@ -12,6 +12,7 @@ from rich.console import Console
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report._lab_differences import add_differences
 from outlast.report._review import add_review
+from outlast.report.assessment._before_after import add_before_after
 from outlast.report.assessment._columns import add_columns
 from outlast.report.assessment._exceptions import acceptance_notes
 from outlast.report.assessment._headline import add_headline
@@ -37,6 +38,7 @@ from outlast.report.assessment.recovery import (
 from outlast.report.assessment.summary import (
     simulation_note,
     untested_by_reason,
+    unverified_advice,
 )
 from outlast.report.assessment.wording import listed, sentence
 from outlast.report.lines import Lines, Span
@@ -74,6 +76,7 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     out = one_screen(console, assessment)
     if remedy := assessment.recommendation:
         _patch(out, assessment, remedy.changes)
+    add_before_after(out, assessment)
     out.line()
     out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
     out.print()
@@ -81,6 +84,9 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
 
 def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) -> None:
     """Add the diffs. The steps for running hosts can fill many screens, so they are added only if there is no diff."""
+    if assessment.in_place:  # there is no file here to patch
+        _changes(out, changes, verbose=False)
+        return
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
@@ -101,6 +107,7 @@ def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
     _recovery_table(out, assessment, verbose)
     for note in acceptance_notes(assessment):
         out.prose(note)
+    add_before_after(out, assessment)
     return out
 
 
@@ -191,7 +198,7 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
     out.heading("Recommended change")
     _settings(out, "Settings", remedy, "verified" if remedy.verified else "NOT verified")
     if not remedy.verified:
-        out.field("Next", "Apply it to a copy of your files, and assess that before you roll it out.")
+        out.field("Next", unverified_advice(assessment))
     out.field("Cost", sentence(remedy.cost))
     out.command("Patch", apply_command(assessment))
     if verbose:

@@ -169,14 +169,18 @@ def etcd_option(etcd: LiveService, name: str) -> str:
     return dict(parse_flags(etcd.argv, SWITCHES)).get(name) or etcd.variables.get(variable_name(name), "")
 
 
-async def observe_etcd(host: LiveHost, etcd: LiveService) -> None:
-    """Record how many voting members etcd has, and how many of them this one reaches."""
-    subject = "etcd's members"
+def etcd_access(etcd: LiveService) -> list[str]:
+    """Return the URL, the certificate and the key with which a member's own host can query it."""
     scheme, _, listen = (
         (etcd_option(etcd, "listen-client-urls") or "http://:2379").split(",")[0].partition("://")
     )
-    keys = [etcd_option(etcd, name) for name in ("cert-file", "key-file")]
-    if (records := await etcd.ask(subject, HTTP_GET + _ETCD, [_local_url(scheme, listen), *keys])) is None:
+    return [_local_url(scheme, listen), etcd_option(etcd, "cert-file"), etcd_option(etcd, "key-file")]
+
+
+async def observe_etcd(host: LiveHost, etcd: LiveService) -> None:
+    """Record how many voting members etcd has, and how many of them this one reaches."""
+    subject = "etcd's members"
+    if (records := await etcd.ask(subject, HTTP_GET + _ETCD, etcd_access(etcd))) is None:
         return
     members, metrics = (
         dig(parsed(records["page"].get("members")), "members"),

@@ -227,6 +227,7 @@ class ServerFact:
     sessions: list[SessionFact] = field(default_factory=list)
     port: int | None = None
     has_tls: bool | None = None
+    database_owners: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True)

@@ -71,6 +71,9 @@ SELECT json_build_object(
     FROM (SELECT DISTINCT usesysid, datname, coalesce(host(client_addr), '{LOCAL_SOCKET}') AS source
       FROM pg_stat_activity WHERE backend_type = 'client backend' AND datname IS NOT NULL) session
     JOIN pg_roles r ON r.oid = usesysid WHERE NOT rolsuper LIMIT 1000),
+  'database_owners', (
+    SELECT coalesce(json_object_agg(datname, pg_get_userbyid(datdba)), '{{}}')
+    FROM (SELECT * FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid LIMIT 100) d),
   'port', current_setting('port')::int,
   'has_tls', current_setting('ssl')::boolean,
   'archiver', (

@@ -58,7 +58,7 @@ for pid in $(ps -A -o pid=,ppid=,comm= | awk -v wanted="^($programs|python|java)
   END { for (pid in name) if (name[pid] ~ wanted && name[parent[pid]] != name[pid]) print pid }' | sort -n)
 do
   spaces=$(readlink "/proc/$pid/ns/pid" "/proc/$pid/ns/net")
-  [ -z "$spaces" ] || [ "$spaces" = "$own" ] || continue  # in a container
+  [ -z "$spaces" ] || [ "$spaces" = "$own" ] || { record contained "$pid"; cat "/proc/$pid/comm"; continue; }
   tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue
   for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
@@ -187,6 +187,7 @@ class LiveHost:
         password_hashes: Those of the roles with sessions on its primary, to compare with PgBouncer's.
         node_name: The output of ``uname -n``.
         qualified_name: Its name with its domain, if another host has the same short name, or else "".
+        contained: The programs that run in its containers, which are not observed.
     """
 
     access: MachineAccess
@@ -197,6 +198,7 @@ class LiveHost:
     password_hashes: dict[str, str] = field(default_factory=dict, repr=False)
     node_name: str = ""
     qualified_name: str = ""
+    contained: list[str] = field(default_factory=list)
 
     @property
     def network_name(self) -> str:
@@ -219,6 +221,7 @@ async def survey(access: MachineAccess) -> LiveHost:
     facts = ObservedHost(name, addresses)
     host = LiveHost(access, facts, found.get("addresses", ""), found.get("uid", "").strip() == "0")
     host.node_name = found["name"].strip()
+    host.contained = sorted({command.strip() for command in records["contained"].values()} & _PROGRAMS.keys())
     host.services = [one for pid in records["status"] if (one := _service(host, records, pid))]
     facts.processes = [service.fact for service in host.services]
     facts.units = list({unit.name: unit for unit in _units(records, facts.processes)}.values())

@@ -1,22 +1,27 @@
-"""The checks before a fault is injected into an attached cluster: permission, quorum, identity and candidates."""
+"""The checks before a fault on an attached cluster: permission, sharing, quorum, identity and candidates."""
 
 from __future__ import annotations
 
+import asyncio
 import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast.config.target_lists import split_targets
-from outlast.errors import UnavailableError
+from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.history.history import JSON, Ending
 from outlast.plugins.attached._candidates import NoCandidateError, find_candidates, has_known_error
 from outlast.plugins.attached._failover_obstacles import observe_once
+from outlast.plugins.attached._refusals import program_of, quorum_loss, shared_refusal, takes_dcs_member
+from outlast.plugins.attached._units import HostUnits
 from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.attached.faults._services import CleanReboot, UnitStop
 from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
 from outlast.plugins.attached.faults.network import CarriedCut
 from outlast.plugins.attached.faults.processes import CarriedSignal
 from outlast.plugins.attached.faults.steps import SteppedFault
+from outlast.plugins.attached.machines import BOOT_S
 from outlast.systems.base import Cluster, ClusterView
 
 _STANDBY_TARGETS: Final = frozenset({"one-standby", "sync-standby"})
@@ -35,6 +40,7 @@ class GuardedFault(Fault):
         self._inner = own or _made_there(kind, cluster)
         self._breaks = own is not None or isinstance(self._inner, SteppedFault)
         self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
+        self._heal_wait_s = BOOT_S if isinstance(self._inner, SteppedFault) else 0.0
         if own is not None:
             self.probe_s = own.probe_s
 
@@ -55,6 +61,11 @@ class GuardedFault(Fault):
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         self._inner.check_hosts(cluster, targets, params)
+        attached = self._cluster.attached
+        for target in set(targets).intersection(attached.host_names):
+            if refusal := shared_refusal(attached, target, program_of(attached, self.name, params)):
+                hint = f"to allow it, run outlast attach {attached.name} --allow {refusal.grant}"
+                raise ConfigError(f"cannot inject the fault {self.name}: {refusal.reason}", hint=hint)
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Set up the fault, unless it is unavailable.
@@ -89,6 +100,8 @@ class GuardedFault(Fault):
         if self._breaks:
             self._hold_quorum(targets, unhealthy)
         await self._verify(targets)
+        if self._breaks and takes_dcs_member(self._cluster.attached, self.name, params):
+            self._hold_dcs_quorum(targets, await self._stopped_dcs_members(targets))
         if self.name in self._cluster.attached.hooks:
             await self._cluster.make_way(targets)
         injection = await self._inner.prepare(cluster, targets, params, rng)
@@ -103,6 +116,9 @@ class GuardedFault(Fault):
         if self._breaks:
             self._cluster.machines.broken += injection.targets
             self._hold_quorum(injection.targets, ())  # another fault may have been prepared at the same time
+            if takes_dcs_member(self._cluster.attached, self.name, injection.params):
+                self._cluster.machines.without_dcs += injection.targets
+                self._hold_dcs_quorum(injection.targets, ())
         await self._inner.act(cluster, injection)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -114,16 +130,23 @@ class GuardedFault(Fault):
         A hook cannot distinguish a leak from a recovery, so the kind of fault decides.
         """
         end = await self._inner.ended(cluster, injection)
+        end = self._end_found_by_healing(injection) or end
         is_recovery = end is not None and end.ending is Ending.LEAKED and not self.lasts
         return End(Ending.RECOVERED, end.evidence) if end is not None and is_recovery else end
+
+    def _end_found_by_healing(self, injection: Injection) -> End | None:
+        return self._inner.reboot(injection) if isinstance(self._inner, SteppedFault) else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Heal the fault, and stop counting its targets as down."""
         await self._inner.heal(cluster, injection)
-        broken = self._cluster.machines.broken
-        for target in injection.targets:
-            if self._breaks and target in broken:
-                broken.remove(target)
+        machines = self._cluster.machines
+        takes_member = takes_dcs_member(self._cluster.attached, self.name, injection.params)
+        for target in injection.targets if self._breaks else ():
+            if target in machines.broken:
+                machines.broken.remove(target)
+            if takes_member and target in machines.without_dcs:
+                machines.without_dcs.remove(target)
 
     async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
         """Raise UnavailableError unless a standby could take over. One that fails the test counts as down."""
@@ -143,7 +166,7 @@ class GuardedFault(Fault):
             self._cluster,
             view,
             promotes=needs_survivor or self.name == "switchover",
-            loses_host=self._breaks and not self.name.startswith("process_"),
+            loses_host=self._breaks and not self.name.startswith(("process_", "service_")),
         )
         named = injection.params.get("to") if self.name == "switchover" else None
         if reason := found.refusal(None if named is None else str(named), targets if needs_survivor else ()):
@@ -169,9 +192,29 @@ class GuardedFault(Fault):
             [node for node in nodes if node in targets and node not in machines.broken],
             through=[machines] if uses_machines else [],
         )
+        if uses_machines:
+            await machines.verify(set(targets) - {*nodes, *machines.broken})
+
+    async def _stopped_dcs_members(self, targets: Sequence[str]) -> list[str]:
+        """Return the members that do not run, if a target is a member."""
+        attached, machines = self._cluster.attached, self._cluster.machines
+        if set(targets).isdisjoint(attached.dcs_hosts):
+            return []
+        others = [name for name in attached.dcs_hosts if name not in (*targets, *machines.without_dcs)]
+        stopped = await asyncio.gather(*map(HostUnits(attached, machines).lacks_dcs, others))
+        return [name for name, is_stopped in zip(others, stopped, strict=True) if is_stopped]
+
+    def _hold_dcs_quorum(self, targets: Sequence[str], stopped: Sequence[str]) -> None:
+        attached = self._cluster.attached
+        down = {*targets, *stopped, *self._cluster.machines.without_dcs}.intersection(attached.dcs_hosts)
+        if down.intersection(targets) and (reason := quorum_loss(attached, len(down))):
+            raise UnavailableError(
+                f"cannot inject the fault {self.name}: {reason} ({', '.join(sorted(down))})"
+            )
 
     def _hold_quorum(self, targets: Sequence[str], unhealthy: Sequence[str]) -> None:
-        out = sorted({*targets, *unhealthy, *self._cluster.machines.broken})
+        nodes = {node.name for node in self._cluster.attached.nodes}
+        out = sorted(nodes.intersection((*targets, *unhealthy, *self._cluster.machines.broken)))
         if len(out) > (most := self._cluster.attached.limits.nodes):
             raise UnavailableError(
                 f"{', '.join(out)} would be down at the same time, but limits.nodes is {most}",
@@ -188,6 +231,10 @@ def _made_there(kind: Fault, cluster: AttachedServers) -> Fault:
         return ContainerPowerOff(kind.name, cluster)
     if kind.name.startswith("net_"):
         return CarriedCut(kind.name, cluster)
+    if kind.name == "service_stop":
+        return UnitStop(kind.name, cluster)
+    if kind.name == "host_shutdown":
+        return CleanReboot(kind.name, cluster)
     if kind.name.startswith(("host_", "process_")):
         return CarriedSignal(kind.name, cluster)
     return kind

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
@@ -15,11 +16,13 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Injection
 from outlast.faults.network.link_fault import around, far_ends, ports_of
 from outlast.faults.network.net_partition import Hosts, partition
+from outlast.history.history import JSON
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import CUT, Packets, Rule
 from outlast.net.ruleset import cut_table, pairs
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast.plugins.attached.spec import DCS_PROGRAMS
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.systems.base import Cluster
@@ -30,7 +33,7 @@ _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
 
 
 class CarriedCut(SteppedFault):
-    """Implements net_partition and net_blackhole among the nodes and the ``dcs`` addresses in the cluster file."""
+    """Implements net_partition and net_blackhole among the hosts and the ``dcs`` addresses in the cluster file."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Require agents that can filter packets and, for a partition of a managed cluster, the ``dcs`` addresses."""
@@ -42,18 +45,14 @@ class CarriedCut(SteppedFault):
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
         """Build the target's nftables table, and check that the connections which it will cut work now."""
-        places = {node.name: await self.machines.place(node.name) for node in self.attached.nodes}
-        await self._check_addresses({address for address, _port in places.values()})
-        places |= {member: (member.split(":")[0], int(member.split(":")[1])) for member in self.attached.dcs}
+        places = await self._places()
+        if reason := self.machines.cannot_filter(target):
+            raise HostError(reason)
         own, action = places[target][0], MachineAction(target)
         rules, links = [], []
         for rule in cut_rules(self.cluster, injection, self.attached.dcs):
             if rule.ports and self.name == "net_partition":  # replace the default ports with this cluster's
-                rule = replace(
-                    rule, ports=tuple(places[name][1] for name in (*rule.sources, *rule.destinations))
-                )
-                if injection.params["kind"] == "dcs-only":
-                    rule = replace(rule, ports=tuple(places[name][1] for name in self.attached.dcs))
+                rule = replace(rule, ports=await self._ports(str(injection.params["kind"]), places))
             for source, destination in (pair for pair in pairs(rule) if target in pair):
                 peer = source if destination == target else destination
                 (address, port), ends = places[peer], (places[source][0], places[destination][0])
@@ -69,7 +68,11 @@ class CarriedCut(SteppedFault):
                             "asks": rule.packets is Packets.DATA,
                         }
         what = "" if self.name == "net_partition" else "TCP data of "
-        action.filter(cut_table(action.key, rules, own), what + ", ".join(dict.fromkeys(links)))
+        moving = {address for host in self.attached.hosts for address in host.virtual_addresses}
+        virtual = [address for address in moving if ":" not in address]
+        ports, callers = self.machines.ssh_callers(target)
+        table = cut_table(action.key, rules, own, virtual=virtual, open_ports=ports, callers=callers)
+        action.filter(table, what + ", ".join(dict.fromkeys(links)))
         reached = await self._reached(action, scaled(4 * KNOCK_S))
         if (
             self.name == "net_partition"
@@ -95,6 +98,28 @@ class CarriedCut(SteppedFault):
             words.append(f"{action.machine} can no longer reach {', '.join(action.before)}")
         return Effect(True, "; ".join(words))
 
+    async def _places(self) -> dict[str, tuple[str, int]]:
+        """Return the address and a port of each host, and of each entry in ``dcs``."""
+        places = {node.name: await self.machines.place(node.name) for node in self.attached.nodes}
+        await self._check_addresses({address for address, _port in places.values()})
+        for name in self.attached.host_names[len(places) :]:
+            places[name] = await self.machines.place(name)
+        for member in self.attached.dcs:
+            address, _, port = member.partition(":")
+            places[member] = address, int(port)
+        return places
+
+    async def _ports(self, kind: str, places: Mapping[str, tuple[str, int]]) -> tuple[int, ...]:
+        """Return the ports of the servers, or all of the DCS: a member on the target must lose its peers too."""
+        if kind != "dcs-only":
+            return tuple(places[node.name][1] for node in self.attached.nodes)
+        ports = [places[member][1] for member in self.attached.dcs]
+        for host in self.attached.dcs_hosts:
+            agent = await self.machines.agent(host)
+            for program in self.attached.host(host).units.keys() & DCS_PROGRAMS:
+                ports += await agent.ask("listening_ports", which=self.units.selector(host, program))
+        return tuple(ports)
+
     async def _check_addresses(self, addresses: set[str]) -> None:
         """Raise HostError when the nodes replicate over another network than the one that would be cut."""
         streaming = await streaming_addresses(self.cluster)
@@ -108,13 +133,8 @@ class CarriedCut(SteppedFault):
         return await answering(await self.machines.agent(action.machine), action.before, timeout_s)
 
 
-def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> list[Rule]:
-    """Return the rules of a partition or black hole, by host name. Raises ConfigError for unsupported options."""
-    params, targets = injection.params, injection.targets
-    if injection.fault == "net_blackhole":
-        peers = far_ends(cluster, str(params["peers"]))
-        peers += dcs if params["peers"] in ("all", "dcs") else ()
-        return around(targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA)
+def check_partition(params: Mapping[str, JSON]) -> None:
+    """Raise ConfigError for the options of a partition that need control of more than its targets."""
     if params["peers"] != "all":
         raise ConfigError(
             "the peers parameter is not supported for a partition of an attached cluster",
@@ -124,7 +144,18 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
         raise ConfigError(
             "on an attached cluster, a partition can only isolate its targets, and cannot cut off clients"
         )
-    hosts = Hosts(tuple(cluster.lab.hosts), dcs, (), ())
+
+
+def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> list[Rule]:
+    """Return the rules of a partition or black hole, by host name. Raises ConfigError for unsupported options."""
+    params, targets = injection.params, injection.targets
+    if injection.fault == "net_blackhole":
+        peers = far_ends(cluster, str(params["peers"]))
+        peers += dcs if params["peers"] in ("all", "dcs") else ()
+        return around(targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA)
+    check_partition(params)
+    nodes = tuple(node.name for node in cluster.spec.nodes)
+    hosts = Hosts(nodes, dcs, tuple(name for name in cluster.lab.hosts if name not in nodes), ())
     return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
 
 

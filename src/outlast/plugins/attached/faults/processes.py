@@ -9,8 +9,10 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Injection
 from outlast.faults.process.process_signal import MANAGER, SERVER
 from outlast.history.history import JSON, Ending
-from outlast.hosts.attached.transport import DOCKER
-from outlast.net.ruleset import silence_table
+from outlast.hosts.attached.remote_agent import Step
+from outlast.hosts.attached.transport import DOCKER, SSH
+from outlast.net.ruleset import arp_silence_table, silence_table
+from outlast.plugins.attached._refusals import program_of
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast.systems.base import Cluster
 
@@ -19,16 +21,11 @@ KNOCK_S: Final = 0.5
 
 
 class CarriedSignal(SteppedFault):
-    """Sends a signal to a node's server or manager.
+    """Sends a signal to one of a machine's programs.
 
-    A host fault signals both, after dropping all TCP and UDP traffic except SSH. Peers and clients see a dead
+    A host fault signals them all, after dropping all traffic except Outlast's SSH. Peers and clients see a dead
     machine, but it stays up so that its agent can undo the fault.
     """
-
-    @property
-    def _manager(self) -> str:
-        """The program of the manager on each node, or ""."""
-        return self.attached.attachment.process if self.attached.attachment else ""
 
     @property
     def _kills(self) -> bool:
@@ -39,66 +36,156 @@ class CarriedSignal(SteppedFault):
         return self.name.startswith("host_")
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require agents and, for a fault that kills processes, a ``start`` command."""
+        """Require agents and, for a fault that kills processes, a way to start each node."""
         if reason := self.machines.lacks(filters=self._whole_host):
             return reason
-        if self._kills and not self.attached.start:
+        has_units = all(self._node_unit(node.name) for node in self.attached.nodes)
+        if self._kills and not self.attached.start and not has_units:
             return (
                 "the cluster file must have a command that restarts a node, for example `start: [systemctl, start, "
                 "patroni]`"
             )
         return None
 
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a program that a target does not run, or that nothing could start again."""
+        program = program_of(self.attached, self.name, params)
+        for target in targets if program else ():
+            own = self._node_programs(target)
+            if program not in (*own, *self.attached.host(target).units):
+                aliases = [MANAGER, SERVER][2 - len(own) :]
+                known = dict.fromkeys((*aliases, *own, *self.attached.host(target).units))
+                raise ConfigError(
+                    f"{target} has no process named {params['process']}",
+                    hint=f"choose one of: {', '.join(known)}",
+                )
+            if self._kills and program not in (*own, *self.units.of(target)):
+                raise ConfigError(f"{program} has no unit on {target}, so nothing could start it again")
+
     async def action(self, target: str, injection: Injection) -> MachineAction:
         """Find the target's processes, and return the steps that signal them and those that undo that."""
-        facts, agent = await self.machines.facts(target), await self.machines.agent(target)
-        manager = self._manager and f"{self._manager} of {facts.data_directory}"  # not another cluster's
-        known = dict.fromkeys((MANAGER, self._manager), manager) if manager else {}
-        known |= dict.fromkeys((SERVER, "postgres"), facts.data_directory)
-        action = MachineAction(target)
+        action, program = MachineAction(target), program_of(self.attached, self.name, injection.params)
+        directory = (await self.machines.facts(target)).data_directory
+        own = {
+            name: directory if name == "postgres" else f"{name} of {directory}"  # not another cluster's
+            for name in self._node_programs(target)
+        }
         if self._whole_host:
-            chosen = list(dict.fromkeys(known.values()))
-            action.filter(
-                silence_table(action.key, {SSH_PORT, *facts.ssh_ports}), "all TCP and UDP except SSH"
+            self._silence(action)
+        for name, which in own.items():
+            if program in (None, name):
+                await self._signal_node(action, which, is_main=name == next(iter(own)))
+        if program is None:
+            await self._take_services(action, own)
+        elif program not in own:
+            await self._take_service(action, program)
+        elif self._kills:
+            action.undo.append(self._start_step(target) | {"unless": next(iter(own.values()))})
+            if not self.attached.manager_program and self._node_unit(target):
+                action.stays_down_if_replaced = await self.cluster.primary() == target
+        return action
+
+    def _node_programs(self, host: str) -> list[str]:
+        """Return the manager, if there is one, and PostgreSQL; nothing for a host without a node."""
+        is_node = any(node.name == host for node in self.attached.nodes)
+        return list(filter(None, (self.attached.manager_program, "postgres"))) if is_node else []
+
+    def _node_unit(self, node: str) -> str:
+        return self.units.of(node).get(self.attached.manager_program or "postgres", "")
+
+    def _start_step(self, node: str) -> Step:
+        if self.attached.start:
+            return self.command(self.attached.start, node)
+        return self.units.steps("start", [self._node_unit(node)])[0]
+
+    def _silence(self, action: MachineAction) -> None:
+        if reason := self.machines.cannot_filter(action.machine):
+            raise HostError(reason)
+        state, (ports, callers) = (
+            self.machines.states[action.machine],
+            self.machines.ssh_callers(action.machine),
+        )
+        if not ports and str(self.machines.access[action.machine].via).startswith(SSH):
+            raise HostError(
+                f"{action.machine}: its sshd does not set SSH_CONNECTION, so the session would be cut"
             )
+        action.filter(silence_table(action.key, ports, callers), "all IP traffic except Outlast's SSH")
+        sessions = ((own, peer) for peer, _peer_port, own, _port in state.sessions if ":" not in peer)
+        spared = [(own, neighbour) for own, peer in sessions for neighbour in (peer, *state.gateways)]
+        action.filter(arp_silence_table(action.key, spared), "all ARP except that of Outlast's SSH")
+
+    async def _signal(self, action: MachineAction, which: str, *, kills: bool) -> list[tuple[int, str, int]]:
+        """Add the steps that signal some processes, and return those."""
+        running = await (await self.machines.agent(action.machine)).ask("processes", which=which)
+        action.before[which] = [pid for pid, _state, _parent in running]
+        if kills:  # a machine without power is not reset by its watchdog
+            action.steps.append({"signal": "SIGKILL", "to": which, "disarm": self._whole_host})
         else:
-            chosen = [known[str(injection.params["process"])]]
-        in_container = str(self.attached.node(target).via).startswith(DOCKER)
-        if self._kills and in_container and (manager or facts.data_directory) in chosen:
+            action.steps.append({"signal": "SIGSTOP", "to": which})
+            action.undo.insert(0, {"signal": "SIGCONT", "to": which})
+        return list(running)
+
+    async def _signal_node(self, action: MachineAction, which: str, *, is_main: bool) -> None:
+        target = action.machine
+        if self._kills and is_main and str(self.attached.node(target).via).startswith(DOCKER):
             raise ConfigError(
                 f"{target}: killing that process would stop its container, including the agent that undoes the fault"
             )
-        for which in chosen:
-            running = await agent.ask("processes", which=which)
-            pids = action.before[which] = [pid for pid, _state, _parent in running]
-            if (count := sum(parent not in pids for _pid, _state, parent in running)) != 1:
-                raise HostError(f"{target}: expected one instance of {which}, found {count}")
-            if 1 in pids:
-                raise HostError(
-                    f"{target}: {which} is PID 1 in its container, so it ignores signals sent from inside the "
-                    "container"
-                )
-            action.steps.append({"signal": "SIGKILL" if self._kills else "SIGSTOP", "to": which})
-            if not self._kills:
-                action.undo.insert(0, {"signal": "SIGCONT", "to": which})
-        if self._kills:
-            action.undo.append(
-                self.command(self.attached.start, target) | {"unless": manager or facts.data_directory}
+        running = await self._signal(action, which, kills=self._kills)
+        if (count := sum(parent not in action.before[which] for _pid, _state, parent in running)) != 1:
+            raise HostError(f"{target}: expected one instance of {which}, found {count}")
+        if 1 in action.before[which]:
+            raise HostError(
+                f"{target}: {which} is PID 1 in its container, so it ignores signals sent from inside the container"
             )
-        return action
+
+    async def _take_service(self, action: MachineAction, program: str) -> None:
+        """Signal one service. After a kill, its own unit restarts it or does not."""
+        target, which = action.machine, self.units.selector(action.machine, program)
+        if not await self._signal(action, which, kills=self._kills):
+            raise HostError(f"{program} is not running on {target}")
+        if self._kills:
+            unit = self.units.of(target)[program]
+            # systemd does not notice the death of a program that an init script started.
+            stays_active = await self.units.show(target, "RemainAfterExit", [unit]) == ["yes"]
+            (start,) = self.units.steps("restart" if stays_active else "start", [unit])
+            action.undo.append(start | {"unless": which} if stays_active else start)
+
+    async def _take_services(self, action: MachineAction, own: Mapping[str, str]) -> None:
+        """Signal the rest of a host. After a power-off, nothing restarts until the healing starts what a boot would."""
+        target, host = action.machine, self.attached.host(action.machine)
+        units = self.units.of(target)
+        running = await self.units.with_dependents(target, units.values()) if units else []
+        for unit in running:
+            await self._signal(action, f"unit {unit}", kills=self._kills)
+        # A program without a unit could not be started again, so it is only suspended.
+        suspended = [program for program in host.units if program not in (*units, *own)]
+        for program in suspended:
+            await self._signal(action, program, kills=False)
+        if not self._kills:
+            return
+        action.steps += self.units.steps("stop", running)
+        for address in () if suspended else host.virtual_addresses:
+            action.steps.append(self.command(["ip", "address", "flush", "to", address], target))
+        disabled = await self.units.not_at_boot(target, running)
+        action.undo += self.units.steps("start", [unit for unit in running if unit not in disabled])
+        # A server that is not enabled is left to an operator, because it may return as a second primary.
+        action.afterwards = self.units.steps(
+            "start", [unit for unit in disabled if unit != units.get("postgres")]
+        )
+        if own and self._node_unit(target) not in running:
+            action.undo.append(self._start_step(target) | {"unless": next(iter(own.values()))})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that the processes are gone or stopped. After a host fault, a peer must also get no response."""
-        count = 0
+        signalled = set()
         for action in actions_of(injection):
             agent = await self.machines.agent(action.machine)
             for which, pids in action.before.items():
                 running = await agent.ask("processes", which=which)
-                if spared := [
-                    pid for pid, state, _ in running if pid in pids and (self._kills or state not in "Tt")
-                ]:
+                if spared := [pid for pid, state, _ in running if pid in pids and state not in "Tt"]:
                     return Effect(False, f"{action.machine}: processes {spared} are still running")
-                count += len(pids)
+                signalled |= {(action.machine, pid) for pid in pids}
             peer = next(
                 (node.name for node in self.attached.nodes if node.name not in injection.targets), None
             )
@@ -113,7 +200,7 @@ class CarriedSignal(SteppedFault):
         silent = ", and the host does not respond on the network" if self._whole_host else ""
         return Effect(
             True,
-            f"{count} {'process was' if count == 1 else 'processes were'} "
+            f"{len(signalled)} {'process was' if len(signalled) == 1 else 'processes were'} "
             f"{'killed' if self._kills else 'stopped'}{silent}",
         )
 
@@ -126,19 +213,11 @@ class CarriedSignal(SteppedFault):
             return None  # the packet filter hides any restart, and heal() reports a lost agent
         for which, before in action.before.items():
             states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
-            what = f"{'PostgreSQL' if which.startswith('/') else self._manager} on {target}"
-            if not self._kills and any(states.get(pid) in ("R", "S") for pid in before):
-                return End(Ending.LEAKED, f"{what} is running again")
-            if states and states.keys().isdisjoint(before) and not self._whole_host:
-                return End(Ending.RECOVERED, f"{what} was restarted")
-        return None
-
-    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Refuse a process that cannot be signalled on an attached cluster."""
-        manager = self._manager
-        known = (*((MANAGER, manager) if manager else ()), SERVER, "postgres")
-        if not self._whole_host and params["process"] not in known:
-            raise ConfigError(
-                f"{targets[0]} has no process named {params['process']}",
-                hint=f"choose one of: {', '.join(known)}",
+            program = (
+                "PostgreSQL" if which.startswith("/") else which.removeprefix("unit ").partition(" of ")[0]
             )
+            if not self._kills and any(states.get(pid) in ("R", "S") for pid in before):
+                return End(Ending.LEAKED, f"{program} on {target} is running again")
+            if states and states.keys().isdisjoint(before) and not self._whole_host:
+                return End(Ending.RECOVERED, f"{program} on {target} was restarted")
+        return None

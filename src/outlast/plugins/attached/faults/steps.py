@@ -14,13 +14,16 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, cast
 
+from outlast.clock import now_ns
 from outlast.errors import HostError
-from outlast.faults.base import Fault, Injection
-from outlast.history.history import JSON
+from outlast.faults.base import End, Fault, Injection
+from outlast.history.history import JSON, Ending, Said
 from outlast.hosts.attached.remote_agent import Step
 from outlast.net.netlink import NetlinkMessage, encode_batch
 from outlast.net.ruleset import remove_table
+from outlast.plugins.attached._units import HostUnits
 from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.attached.machines import HERE
 from outlast.systems.base import Cluster
 
 
@@ -30,6 +33,10 @@ class MachineAction:
 
     Attributes:
         before: The state before the fault, which ``effective`` compares with.
+        boot: The ID of the machine's boot when the fault was planned.
+        services: The units that must run again if the machine boots.
+        afterwards: What the agent restores when it exits. During the run, that would help the cluster.
+        stays_down_if_replaced: Whether it kills a primary that no manager would keep from starting as a second one.
     """
 
     machine: str
@@ -37,6 +44,10 @@ class MachineAction:
     undo: list[Step] = field(default_factory=list)
     before: dict[str, Any] = field(default_factory=dict)
     key: str = field(default_factory=lambda: f"outlast-{secrets.token_hex(4)}")
+    boot: str = ""
+    services: list[str] = field(default_factory=list)
+    afterwards: list[Step] = field(default_factory=list)
+    stays_down_if_replaced: bool = False
 
     def filter(self, batch: Sequence[NetlinkMessage], what: str) -> None:
         """Add steps that create and delete an nftables table named ``key``. ``what`` describes the dropped packets."""
@@ -53,6 +64,7 @@ class MachineAction:
         return [
             *(f"{self.machine}: {in_words(step)}" for step in self.steps),
             *(f"{self.machine}, to undo: {in_words(step)}" for step in self.undo),
+            *(f"{self.machine}, after the run: {in_words(step)}" for step in self.afterwards),
         ]
 
 
@@ -67,6 +79,7 @@ class SteppedFault(Fault):
     def __init__(self, name: str, cluster: AttachedServers) -> None:
         self.name = name
         self.cluster, self.attached, self.machines = cluster, cluster.attached, cluster.machines
+        self.units = HostUnits(self.attached, self.machines)
 
     @abstractmethod
     async def action(self, target: str, injection: Injection) -> MachineAction:
@@ -78,6 +91,9 @@ class SteppedFault(Fault):
         """Plan the steps for all targets."""
         wanted = Injection(self.name, targets, params)
         actions = [await self.action(target, wanted) for target in targets]
+        for action in (action for action in actions if action.machine != HERE):
+            action.boot = self.machines.states[action.machine].boot
+            action.services = await self.units.expected_after_boot(action.machine)
         means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
         details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
         return Injection(self.name, targets, params, details)
@@ -85,6 +101,7 @@ class SteppedFault(Fault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Send each agent its steps together with those that undo them."""
         for action in actions_of(injection):
+            await self._restore_at_exit(action.machine, action.afterwards)
             agent = await self.machines.agent(action.machine)
             await agent.ask(
                 "do", self.attached.command_timeout_s, key=action.key, steps=action.steps, undo=action.undo
@@ -94,7 +111,7 @@ class SteppedFault(Fault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make every agent undo its steps.
 
-        Raises HostError also if an agent was lost in the meantime, because the fault then ended early.
+        Raises HostError also if an agent was lost without a reboot, because the fault then ended early.
         """
         for failure in await asyncio.gather(*map(self._undo, actions_of(injection)), return_exceptions=True):
             if failure is not None:
@@ -102,24 +119,67 @@ class SteppedFault(Fault):
 
     def command(self, argv: Sequence[str], node: str) -> Step:
         """Return the step that runs a command from the cluster file, with ``{node}`` and ``{host}`` filled in."""
-        host = self.attached.node(node).host
+        servers = {listed.name: listed.host for listed in self.attached.nodes}
+        host = servers.get(node) or self.attached.host(node).address
         words = [word.replace("{node}", node).replace("{host}", host) for word in argv]
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
 
+    def reboot(self, injection: Injection) -> End | None:
+        """Return the end of a fault whose machines are known to have rebooted since it was planned."""
+        booted = [
+            self.machines.reboots.get((action.machine, action.boot)) for action in actions_of(injection)
+        ]
+        if not booted or None in booted:
+            return None
+        return End(Ending.RECOVERED, f"{', '.join(injection.targets)} rebooted", max(filter(None, booted)))
+
     async def _undo(self, action: MachineAction) -> None:
-        agent, takes_s = await self.machines.agent(action.machine), self.attached.command_timeout_s
-        if not await agent.ask("undo", takes_s, key=action.key) and action.key in self.machines.in_force:
-            await agent.ask("recover", takes_s)
-            raise HostError(
-                f"{action.machine}: the connection to the agent was lost, so the fault ended at an unknown time"
+        machines, takes_s = self.machines, self.attached.command_timeout_s
+        if action.boot and action.key in machines.in_force:
+            await machines.await_answer(action.machine)
+        agent = await machines.agent(action.machine)
+        is_replaced = action.stays_down_if_replaced and await self.cluster.primary() not in (
+            None,
+            action.machine,
+        )
+        if is_replaced:
+            machines.left_down.add(action.machine)
+        if (action.machine, action.boot) in machines.reboots:
+            await self._await_services(action)
+        elif not await agent.ask("undo", takes_s, key=action.key, only_forget=is_replaced):
+            if action.key in machines.in_force:
+                await agent.ask("recover", takes_s)
+                raise HostError(
+                    f"{action.machine}: the connection to the agent was lost, so the fault ended at an unknown time"
+                )
+        elif self.name == "host_power_off":
+            await self._await_services(action)
+        machines.in_force.discard(action.key)
+
+    async def _await_services(self, action: MachineAction) -> None:
+        """After a boot, count the cluster as unhealthy until the machine's services are back."""
+        host, server = action.machine, self.units.of(action.machine).get("postgres")
+        self.machines.owed[host] = action.services
+        if server and not self.attached.manager_program and await self.units.not_at_boot(host, [server]):
+            self.machines.left_down.add(host)
+        disabled = await self.units.not_at_boot(host, action.services)
+        self.machines.events += [
+            Said(now_ns(), host, "systemd", f"{unit} is not enabled") for unit in disabled
+        ]
+        await self._restore_at_exit(host, self.units.steps("start", disabled))
+
+    async def _restore_at_exit(self, machine: str, steps: list[Step]) -> None:
+        if steps:
+            await (await self.machines.agent(machine)).ask(
+                "do", key=secrets.token_hex(4), steps=[], undo=steps
             )
-        self.machines.in_force.discard(action.key)
 
 
 def in_words(step: Step) -> str:
     """Describe a step for a dry run or a report."""
     if "signal" in step:
-        return f"{step['signal']} to {_processes(step['to'])}"
+        late = f", if it still runs after {step['after_s']:g} s" if "after_s" in step else ""
+        return f"{step['signal']} to {_processes(step['to'])}{late}"
     if "nft" in step:
         return f"nftables: {step['says']}"
     return shlex.join(step["run"]) + (

@@ -115,7 +115,7 @@ class _Probe:
         self._period_ns = int(config.probe_period_s * NS_PER_S)
         self._login_ns = int(config.probe_timeout_s * NS_PER_S) or NEVER
         self._open: list[_Attempt] = []
-        self._table = config.probe_table.encode()
+        self._table = ".".join(filter(None, (config.schema, config.probe_table))).encode()
         self._has_table = True
         self._has_committed = False
         """Whether there was a commit since the newest attempt began."""

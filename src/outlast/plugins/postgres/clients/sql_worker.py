@@ -17,6 +17,7 @@ connection attempts, and each rejected statement, is recorded as one failed oper
 
 from __future__ import annotations
 
+import re
 from collections import deque
 from collections.abc import Iterator
 from pathlib import Path
@@ -72,7 +73,8 @@ class SqlWorker:
         statement = cast("SendsSql", workload).statement
         if isinstance(workload, _AdaptsStatement):
             statement = workload._statement_with(config.params)
-        self._statement = without(statement, config.refused).encode()
+        self._tables = cast("SendsSql", workload).tables if config.schema else ()
+        self._statement = self._adapted(statement)
         self._paced = workload if isinstance(workload, Paced) else None
         self._pause_ns = int(config.pause_s * NS_PER_S)
         self._timeout_ns = int(config.query_timeout_s * NS_PER_S) or NEVER
@@ -263,6 +265,12 @@ class SqlWorker:
             client.rest(at_ns + self._pause_ns)
         else:
             self._on_idle(client)
+
+    def _adapted(self, statement: str) -> bytes:
+        """Return a statement without the refused functions, and with the schema before each table."""
+        for table in self._tables:
+            statement = re.sub(rf"\b{table}\b", f"{self._config.schema}.{table}", statement)
+        return without(statement, self._config.refused).encode()
 
     def _new_tag(self, served_by: tuple[bool, bytes]) -> int:
         committed_locally, identity = served_by

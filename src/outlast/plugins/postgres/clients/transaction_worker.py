@@ -24,7 +24,6 @@ from outlast.history.op import NO_ROW, Outcome
 from outlast.plugins.postgres.clients.outcome import error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import ClientState, SqlClient
 from outlast.plugins.postgres.clients.sql_worker import SqlWorker
-from outlast.plugins.postgres.servers.restricted_functions import without
 from outlast.plugins.postgres.workloads.sql import TxnStep
 from outlast.units import parse_lsn
 from outlast.workloads.base import Invocation, Txn
@@ -96,8 +95,7 @@ class TransactionWorker(SqlWorker):
 
     def _execute(self, client: SqlClient, step: TxnStep) -> None:
         assert client.pgconn is not None
-        refused = self._config.refused
-        sql = without(step.sql.decode(), refused).encode() if refused else step.sql
+        sql = self._adapted(step.sql.decode()) if self._config.refused or self._tables else step.sql
         try:
             client.pgconn.send_query_params(sql, list(step.params))
         except OperationalError as error:

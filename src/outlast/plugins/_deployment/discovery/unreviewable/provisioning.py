@@ -26,6 +26,7 @@ _TOOLS: Final = {
     "salt": ("a Salt formula", "after Salt has applied it"),
     "chef": ("a Chef cookbook", "after Chef has applied it"),
     "terraform": ("a Terraform configuration", "after terraform apply"),
+    "nix": ("a Nix configuration", "after it has been deployed"),
 }
 """What the files of each role amount to, and when the real files exist."""
 _SYNTAXES: Final = {

@@ -50,6 +50,7 @@ _ROLE_BY_SUFFIX: Final = {
     **dict.fromkeys((".sh", ".bash"), "script"),
     **dict.fromkeys((".md", ".rst", ".adoc", ".txt"), "document"),
     ".tf": "terraform",
+    ".nix": "nix",
     ".pp": "puppet",
     ".sls": "salt",
     ".dockerfile": "dockerfile",

@@ -17,6 +17,10 @@ REVIEW_INPUT: Final = "outlast assess - --review-only"
 TRIALS_MAX: Final = 5
 """How many files of one kind are described. Each may need a trial import."""
 
+_DEPLOY_TO_HOSTS: Final = (
+    *("ansible", "autobase", "pigsty", "puppet", "salt", "chef"),
+    *("terraform", "nix", "vagrant", "script", "template"),
+)
 _FILE_NAMES: Final = {
     PATRONI: r"(patroni|postgres)[\w-]*\.ya?ml",
     REPMGR: r"repmgr\.conf",
@@ -41,6 +45,20 @@ def unused_name(stem: str, suffix: str = "") -> str:
     """Return a name that nothing in the current directory has."""
     names = (f"{stem}{suffix}" if number == 1 else f"{stem}-{number}{suffix}" for number in count(1))
     return next(name for name in names if not os.path.lexists(name))
+
+
+def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
+    """Return the step that tests what a deployer itself builds, or None if there is none for its kind."""
+    if kind == "compose" and file:
+        purpose = "to test a scratch copy with your own images and entrypoints"
+        return NextStep(purpose, f"outlast assess --compose {argument(file)}")
+    if kind not in _DEPLOY_TO_HOSTS:
+        return None
+    return NextStep(
+        "to test a staging cluster that it has built, with your hosts in place of HOST",
+        "outlast attach ssh://HOST,HOST --sudo --name staging --allow load --allow faults=all && "
+        "outlast assess staging --in-place",
+    )
 
 
 def translation_step(*files: Path) -> NextStep | None:

@@ -1,0 +1,120 @@
+"""Inspects and disturbs containers from outside, so that their images need no shell, Python or capability.
+
+It runs in a container of its own, in the machine's PID namespace. Only from there can a container's PID 1 be killed
+as a crash would kill it: ``docker kill`` turns the restart policy off. Each request names a container by the pid of
+its first process, and is served by a fork, which may enter that container's namespaces.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import json
+import os
+import signal
+import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.hosts.agent import messages, syscalls
+from outlast.hosts.agent.request_server import RequestServer, answer
+from outlast.hosts.attached import remote_agent
+from outlast.net.netlink import Netlink
+
+_FILE_BYTES_MAX: Final = 4 << 20
+
+
+def processes(init: int) -> list[dict[str, object]]:
+    """Describe the container's live processes. Source: proc_pid_stat(5)."""
+    found: list[dict[str, object]] = []
+    for folder in (_root(init) / "proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):  # it has just exited
+            name, _, rest = (folder / "stat").read_text(errors="replace").partition("(")[2].rpartition(")")
+            state, parent, *fields = rest.split()
+            process = {
+                "pid": int(folder.name),
+                "parent": int(parent),
+                "started": int(fields[17]),
+                "name": name,
+                "is_stopped": state in "Tt",
+                "user": f"{folder.stat().st_uid}:{folder.stat().st_gid}",
+                "directory": str((folder / "cwd").readlink()),
+                "argv": (folder / "cmdline").read_text(errors="replace").rstrip("\0").split("\0"),
+            }
+            if state not in "ZX":
+                found.append(process)
+    return found
+
+
+def send_signal(init: int, pids: list[int], number: int) -> None:
+    """Signal processes by their pids in the container. A process's directory in /proc serves as its pidfd."""
+    for pid in pids:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            syscalls.pidfd_send_signal(os.open(_root(init) / "proc" / str(pid), os.O_DIRECTORY), number)
+
+
+def read(init: int, patterns: list[str]) -> dict[str, str]:
+    """Return the text of the files that match some patterns. Links are followed inside the container."""
+    os.chroot(_root(init))
+    os.chdir("/")
+    texts = {}
+    for path in (Path(match) for pattern in patterns for match in glob.glob(pattern)):  # noqa: PTH207
+        with contextlib.suppress(OSError):
+            if path.is_file() and path.stat().st_size <= _FILE_BYTES_MAX:
+                texts[str(path)] = path.read_bytes().decode(errors="surrogateescape")
+    return texts
+
+
+def filter_packets(init: int, batches: list[str]) -> None:
+    """Apply encoded nftables batches to the container's network."""
+    _enter_network(init)
+    for batch in batches:
+        with Netlink() as kernel:
+            kernel.socket.send(bytes.fromhex(batch))
+            # The first reply is either an error or the acknowledgement of the last message.
+            if code := -int.from_bytes(kernel.socket.recv(65536)[16:20], sys.byteorder, signed=True):
+                raise OSError(f"nftables: {os.strerror(code)}")
+
+
+def responding(init: int, places: list[tuple[str, int]], timeout_s: float) -> list[tuple[str, int]]:
+    """Return the addresses and ports that accept or refuse a connection from the container."""
+    _enter_network(init)
+    with ThreadPoolExecutor(len(places) + 1) as threads:
+        results = threads.map(lambda place: remote_agent.knock(*place, timeout_s, asks=False), places)
+        return [place for place, result in zip(places, results, strict=True) if result != "silent"]
+
+
+def _root(init: int) -> Path:
+    return Path("/proc", str(init), "root")
+
+
+def _enter_network(init: int) -> None:
+    syscalls.setns(os.open(f"/proc/{init}/ns/net", os.O_RDONLY), syscalls.CLONE_NEWNET)
+
+
+def _serve(message: Any, _fds: list[int], connection: socket.socket) -> None:
+    """Reply with a file that holds the result, which may be too large for a message."""
+    if os.fork():
+        return
+    try:
+        calls: Any = (processes, send_signal, read, filter_packets, responding)
+        function = next(call for call in calls if call.__name__ == message["call"])
+        with os.fdopen(syscalls.memfd_create("result"), "w") as file:
+            json.dump(function(**message["arguments"]), file)
+            file.seek(0)
+            messages.send(connection, {}, [file.fileno()])
+    except OSError as error:
+        answer(connection, messages.Failure.of(error).to_message())
+    finally:
+        os._exit(0)
+
+
+if __name__ == "__main__":
+    place = Path(sys.argv[1])
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    server = RequestServer(messages.listen(place))
+    os.chown(place, place.parent.stat().st_uid, -1)
+    server.handlers["call"] = _serve
+    server.serve_forever()

@@ -1,0 +1,171 @@
+"""Operates the containers of a Compose project that Outlast owns."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address
+from operator import methodcaller
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.clock import now_ns
+from outlast.errors import HostError, UnavailableError
+from outlast.hosts.agent.messages import INIT_SOCKET
+from outlast.hosts.agent.request_client import RequestClient
+from outlast.hosts.code_folders import code_folders
+from outlast.hosts.docker import container
+from outlast.hosts.docker.compose import PROJECT
+from outlast.hosts.docker.daemon import ask
+from outlast.hosts.docker.image import machine_image, mounts, shared_folders
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
+
+_AGENT: Final = "outlast.hosts.docker._outside_agent"
+_COMMAND_S: Final = 90.0
+_PLACEHOLDERS_MAX: Final = 32
+
+
+@dataclass(frozen=True, slots=True)
+class ContainerProcess:
+    """A process, as its container sees it. started: in clock ticks since the machine booted. user: ``UID:GID``."""
+
+    pid: int
+    parent: int
+    started: int
+    name: str
+    is_stopped: bool
+    user: str
+    directory: str
+    argv: list[str] = field(repr=False)
+
+
+class ProjectControl:
+    """Operates containers by their names. Every method may raise HostError.
+
+    Args:
+        folder: A private directory for the agent's socket.
+    """
+
+    def __init__(self, project: str, folder: Path) -> None:
+        self._project, self._folder = project, folder
+        self.addressing = asyncio.Lock()
+        """Held while a container gives up its addresses and takes them again."""
+
+    async def start_agent(self) -> None:
+        """Start ``_outside_agent``. Its container is labelled as a part of the project, and removed with that."""
+        agent = await self._run(
+            [sys.executable, "-m", _AGENT, str(self._folder / INIT_SOCKET)],
+            network_mode="none",
+            pid_mode="host",
+            cap_add=["SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN"],
+        )
+        deadline = scaled_deadline_ns(container.START_TIMEOUT_S)
+        while not container.answers(self._folder):
+            if now_ns() > deadline or not (await self.inspect(agent))["State"]["Running"]:
+                log = (await self.docker(agent, "logs", tail=1)).decode(errors="replace").strip()
+                raise UnavailableError(
+                    f"the container that injects the faults did not start: {log or 'its socket is unreachable'}",
+                    hint="use a Docker daemon on this machine; Docker Desktop and remote daemons do not work",
+                )
+            await asyncio.sleep(0.05)
+
+    async def docker(self, name: str, method: str, **arguments: object) -> Any:
+        """Call a method of Docker's API on a container."""
+        return await ask(name, methodcaller(method, name, **arguments))
+
+    async def inspect(self, name: str) -> Any:
+        return await self.docker(name, "inspect_container")
+
+    async def call(self, name: str, function: str, **arguments: object) -> Any:
+        """Call a function of ``_outside_agent`` for a container. Return None if the container is not running."""
+        if not (init := (await self.inspect(name))["State"]["Pid"]):
+            return None
+        with contextlib.closing(RequestClient(self._folder / INIT_SOCKET)) as agent:
+            request = {"op": "call", "call": function, "arguments": {"init": init, **arguments}}
+            _reply, (result,) = await agent.request(dict(request))
+        with os.fdopen(result) as file:
+            return json.load(file)
+
+    async def processes(self, name: str) -> list[ContainerProcess]:
+        """Return a container's processes, the oldest first."""
+        found = [ContainerProcess(**fields) for fields in await self.call(name, "processes") or ()]
+        return sorted(found, key=lambda process: (process.started, process.pid))
+
+    async def read(self, name: str, *patterns: str) -> dict[str, str]:
+        """Return the text of a container's files that match some patterns, by path."""
+        return await self.call(name, "read", patterns=patterns) or {}
+
+    async def environment(self, name: str, process: ContainerProcess) -> dict[str, str]:
+        """Return the variables with which a process was started."""
+        text = "".join((await self.read(name, f"/proc/{process.pid}/environ")).values())
+        return dict(entry.partition("=")[::2] for entry in text.split("\0") if "=" in entry)
+
+    async def run_beside(self, name: str, process: ContainerProcess, argv: Sequence[str]) -> tuple[int, str]:
+        """Run a command with a process's user, directory and variables. Return its exit status and its output."""
+        variables = await self.environment(name, process)
+        made = await self.docker(
+            name,
+            "exec_create",
+            cmd=list(argv),
+            user=process.user,
+            workdir=process.directory,
+            environment=variables,
+        )
+        try:
+            output = await asyncio.wait_for(self.docker(made["Id"], "exec_start"), scaled(_COMMAND_S))
+        except TimeoutError:
+            raise HostError(f"{name}: {argv[0]} did not finish within {scaled(_COMMAND_S):g} s") from None
+        return (await self.docker(made["Id"], "exec_inspect"))["ExitCode"], output.decode(errors="replace")
+
+    async def boot(self, name: str, addresses: Mapping[str, str]) -> None:
+        """Start a container at its former addresses, by network. The caller must hold ``addressing``."""
+        placeholders = await self.take_lower_addresses(addresses)
+        try:
+            await self.docker(name, "start")
+        finally:
+            await container.remove(*placeholders)
+
+    async def take_lower_addresses(self, addresses: Mapping[str, str]) -> list[str]:
+        """Put an idle container on each free address below the given ones, by network, and return their ids.
+
+        Docker gives a starting container the lowest free address, whereas a machine keeps its own.
+        """
+        placeholders = []
+        for network, address in addresses.items():
+            details = await self.docker(network, "inspect_network")
+            pool = details["IPAM"]["Config"][0]
+            first = IPv4Address((pool.get("IPRange") or pool["Subnet"]).partition("/")[0])
+            taken = {user["IPv4Address"].partition("/")[0] for user in details["Containers"].values()}
+            taken.add(pool.get("Gateway") or str(first + 1))
+            lower = {str(first + offset) for offset in range(1, int(IPv4Address(address)) - int(first))}
+            if len(lower - taken) > _PLACEHOLDERS_MAX:
+                raise HostError(f"cannot keep the address {address} in the network {network}")
+            idle = [sys.executable, "-IS", "-c", "import signal; signal.pause()"]
+            placeholders += [await self._run(idle, network_mode=network) for _ in lower - taken]
+        return placeholders
+
+    async def _run(self, argv: list[str], **options: object) -> str:
+        """Start a container that sees this machine's programs, and return its id."""
+        folders = (*shared_folders(), Path(sys.prefix), Path(sys.base_prefix), *code_folders())
+        visible = {folder: folder for folder in folders if folder != Path("/etc")}
+        config = await ask(
+            "a container",
+            methodcaller("create_host_config", mounts=mounts([self._folder], visible, ()), **options),
+        )
+        labels = {PROJECT: self._project, "com.docker.compose.oneoff": "True"}
+        made = await self.docker(
+            await machine_image(),
+            "create_container",
+            entrypoint=argv,
+            environment={"PYTHONPATH": os.pathsep.join(map(str, code_folders()))},
+            labels=labels,
+            stop_signal="SIGKILL",
+            host_config=config,
+        )
+        await self.docker(made["Id"], "start")
+        return str(made["Id"])

@@ -1,0 +1,1 @@
+"""Assessments whose drills run on an attached lab."""

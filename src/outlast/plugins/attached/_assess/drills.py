@@ -1,0 +1,79 @@
+"""Adapts the failures of a deployment's list to its attached lab."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Final
+
+from outlast.config import DrillSpec, TimelineEntry
+from outlast.config.target_lists import split_targets
+from outlast.faults._losses import LOSSES
+from outlast.faults.process.process_signal import MANAGER
+from outlast.systems.assessment import FailureMode
+
+_RECOVERY_S: Final = 180.0
+"""How long a node may take to rejoin. A real machine that its watchdog has reset needs longer than a lab's host."""
+_HOST_PARAMETERS: Final = ("to", "peers")
+
+
+def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
+    """Return a failure without what only a lab does. names: the attached name of each host of the deployment."""
+    drill = replace(failure.drill, recovery_s=max(failure.drill.recovery_s, _RECOVERY_S))
+    for host, name in names.items():
+        if drill.name == f"{host}-power-off":
+            drill = replace(drill, name=f"{name}-power-off", title=drill.title.replace(host, name, 1))
+            break
+    if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
+        # An attached partition has no peers. The standby replicates from no other node anyway.
+        cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
+        drill = replace(drill, timeline=cuts)
+    if any(entry.action == "failover" for entry in drill.timeline):
+        # A manager switches over only to its synchronous standby, and a forced failover is never allowed.
+        moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
+        checks = {**drill.checks, "leader_changes": len(moves)}
+        title = "Two planned switchovers to the synchronous standby"
+        drill = replace(drill, title=title, timeline=moves, checks=checks)
+    return replace(failure, drill=drill, assumes="")
+
+
+def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, primary: str) -> DrillSpec:
+    """Return a drill with the attached names, in which the current primary and the first have changed places.
+
+    Args:
+        names: The attached name of each host of the deployment.
+        first_primary: The attached name of the host that was the primary when the list was made.
+    """
+    swapped = {first_primary: primary, primary: first_primary}
+
+    def adapted(entry: TimelineEntry) -> TimelineEntry:
+        def renamed(targets: object) -> str:
+            hosts = [names.get(target, target) for target in split_targets(str(targets))]
+            if not is_about_one_host(drill, entry, names):
+                hosts = [swapped.get(host, host) for host in hosts]
+            return ",".join(hosts)
+
+        hosts = {key: renamed(entry.params[key]) for key in _HOST_PARAMETERS if key in entry.params}
+        return replace(entry, on=entry.on and renamed(entry.on), params={**entry.params, **hosts})
+
+    return replace(drill, route=None, timeline=tuple(map(adapted, drill.timeline)))
+
+
+def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str, str]) -> bool:
+    """Return whether a step names its host for the services that run there, and not for its role."""
+    host = str(entry.on)
+    is_service = entry.params.get("process", MANAGER) != MANAGER
+    return is_service or drill.name == f"{names.get(host, host)}-power-off"
+
+
+def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, float]:
+    """Return a key that sorts the gentlest failures first. Those that can bring a split brain come last."""
+    drill = failure.drill
+    faults = [entry for entry in drill.timeline if entry.fault]
+    is_pinned = any(load.clients.pinned for load in drill.workloads())
+    is_loss = any(entry.fault in LOSSES for entry in faults)
+    may_fail_over = bool(drill.checks.get("leader_changes")) or drill.sequential or is_pinned
+    may_fail_over = may_fail_over and not failure.tolerated
+    hits_service = any(entry.params.get("process", MANAGER) != MANAGER for entry in faults)
+    loses_primary = may_fail_over and is_loss and not hits_service
+    return loses_primary and is_pinned, loses_primary, may_fail_over, is_loss, drill.duration_s

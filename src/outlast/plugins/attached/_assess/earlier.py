@@ -1,0 +1,87 @@
+"""Finds the earlier assessments of a cluster in place, to resume the last one or to compare with it."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ConfigError, HistoryError
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.files import write_atomic
+from outlast.history.assessment import Assessment, TestedFailure
+from outlast.history.assessment_store import load_assessment
+from outlast.history.store import load_run
+from outlast.hosts.state import run_folders
+from outlast.plugins.attached._assess.place import PlaceRequest, run_end_of
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.report.run_report import run_report
+
+_FILE: Final = "in-place.json"
+
+
+@dataclass(frozen=True, slots=True)
+class EarlierAssessment:
+    """A stored assessment. digest: that of the configuration which it tested."""
+
+    assessment: Assessment
+    digest: str
+
+
+def note_configuration(store: Path, attached: AttachedSpec, digest: str) -> None:
+    """Record which cluster and which configuration an assessment tests."""
+    write_atomic(store / _FILE, json.dumps({"cluster": _identity(attached), "configuration": digest}))
+
+
+def earlier_assessments(attached: AttachedSpec) -> list[EarlierAssessment]:
+    """Return a cluster's assessments that have tested something, the latest first."""
+    found = []
+    for folder in reversed(run_folders()):
+        with contextlib.suppress(OSError, ValueError, LookupError, HistoryError):  # another kind of run
+            noted = json.loads((folder / _FILE).read_text())
+            if noted["cluster"] == _identity(attached) and (assessment := load_assessment(folder)).tested:
+                found.append(EarlierAssessment(assessment, noted["configuration"]))
+    return found
+
+
+def _identity(attached: AttachedSpec) -> list[str]:
+    """A clone has the same system identifier, so the name counts too."""
+    return [attached.name, attached.system_id]
+
+
+def to_resume(earlier: Sequence[EarlierAssessment], request: PlaceRequest) -> EarlierAssessment:
+    """Return the last assessment of the same failures. Raises ConfigError if there is none, or its RTO differs."""
+    last = next((stored for stored in earlier if stored.assessment.only == request.only), None)
+    if last is None:
+        raise ConfigError("this cluster has no such assessment to go on with", key="--resume", hint="omit it")
+    if last.assessment.objectives.rto_s != request.rto_s:
+        raise ConfigError(
+            "the last assessment had another --rto",
+            key="--resume",
+            hint=f"run {last.assessment.replay} --resume",
+        )
+    return last
+
+
+def judged_runs(assessment: Assessment) -> dict[str, RunEnd]:
+    """Return the run of each failure that has a verdict and is still stored, by the failure's name."""
+    ends = {}
+    for failure in assessment.tested:
+        with contextlib.suppress(HistoryError, OSError):
+            end = run_end_of(run_report(*load_run(Path(failure.store)), Path(failure.store)))
+            if end.document["verdict"] in ("pass", "fail"):
+                ends[failure.name] = end
+    return ends
+
+
+def before_change(earlier: Sequence[EarlierAssessment], digest: str) -> tuple[str, tuple[TestedFailure, ...]]:
+    """Return the last assessment of another configuration, and each failure's latest result with that one."""
+    last = next((stored for stored in earlier if stored.digest != digest), None)
+    if last is None:
+        return "", ()
+    alike = [stored.assessment for stored in reversed(earlier) if stored.digest == last.digest]
+    results = {failure.name: failure for assessment in alike for failure in assessment.tested}
+    return last.assessment.store, tuple(results.values())

@@ -1,0 +1,125 @@
+"""Checks an attached cluster between the failures of an assessment."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from itertools import chain
+from typing import Final
+
+import psycopg
+
+from outlast.errors import ClusterError, HostError, OutlastError
+from outlast.experiments.assess._place import PlaceUnusableError
+from outlast.faults import journal
+from outlast.hosts.attached.transport import SSH
+from outlast.plugins._deployment.remote import ask
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.session import SCHEMA_NOTE
+from outlast.plugins.attached.spec import AttachedHost, AttachedSpec
+from outlast.plugins.postgres.servers._any_encoding import open_connection
+from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
+from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.systems.base import ClusterView
+from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import scaled, unscaled
+
+HEALTH_TIMEOUT_S: Final = 120.0
+_INACTIVE: Final = 'for unit; do systemctl is-active --quiet "$unit" || record inactive "$unit"; done'
+
+
+async def healthy_primary(
+    cluster: AttachedCluster, progress: Callable[[str], None], timeout_s: float = HEALTH_TIMEOUT_S
+) -> str:
+    """Undo what an earlier run has left, wait until the cluster is healthy, and return its primary.
+
+    Raises:
+        PlaceUnusableError: A fault remains, or the cluster does not become healthy.
+    """
+    await _remove_leftovers(cluster)
+    view, trouble = await cluster.view(), ""
+
+    async def unmet() -> str:
+        nonlocal view, trouble
+        is_first = not trouble
+        view = view if is_first else await cluster.view()
+        trouble = view.missing or _sync_trouble(cluster, view) or await _route_trouble(cluster)
+        trouble = trouble or await _stopped_units(cluster.attached)
+        if trouble and is_first:
+            progress(f"waiting for a healthy cluster: {trouble}")
+        return trouble
+
+    try:
+        await wait_for(unmet, unscaled(timeout_s), "a healthy cluster")
+    except ClusterError as error:
+        states = ", ".join(f"{node.name} is {node.state}" for node in view.nodes)
+        raise PlaceUnusableError(
+            f"{cluster.lab.name} is not healthy: {trouble} ({states})", hint=_repair(cluster, view)
+        ) from error
+    assert view.primary is not None
+    return view.primary
+
+
+async def _remove_leftovers(cluster: AttachedCluster) -> None:
+    if not journal.entries(cluster.lab) and not (cluster.lab.folder / SCHEMA_NOTE).exists():
+        return
+    try:
+        async with cluster.reserve(faults=True):
+            problems = cluster.unreachable_machines()
+    except OutlastError as error:
+        problems = [error.message]
+    if problems:
+        raise PlaceUnusableError(
+            f"a fault may remain on {cluster.lab.name}: {'; '.join(problems)}",
+            hint=f"once the host is reachable, run outlast heal --lab {cluster.lab.name}",
+        )
+
+
+def _sync_trouble(cluster: AttachedCluster, view: ClusterView) -> str:
+    is_protected = cluster.spec.sync == "off" or any(node.sync in ("sync", "quorum") for node in view.nodes)
+    # Without pg_monitor, no standby shows its state.
+    return "no standby is synchronous" if not is_protected and any(node.sync for node in view.nodes) else ""
+
+
+async def _route_trouble(cluster: AttachedCluster) -> str:
+    """Return why the clients' entry point does not lead to a primary, or ""."""
+    if cluster.attached.client_machines:
+        return ""  # this machine may have no access; the drill checks the route from theirs
+    dsn = cluster.routes()[0].dsn
+    try:
+        async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
+            ((is_standby,),) = await fetch_within(
+                client, "SELECT pg_is_in_recovery()", scaled(LOOK_TIMEOUT_S)
+            )
+    except (psycopg.Error, OSError) as error:
+        return f"the clients' entry point does not reach the primary: {one_line(error)}"
+    return "the clients' entry point leads to a standby" if is_standby else ""
+
+
+async def _stopped_units(attached: AttachedSpec) -> str:
+    """Return which of the units that ran when the cluster was attached are not active, or ""."""
+
+    async def on_host(host: AttachedHost) -> list[str]:
+        try:
+            records = await ask(
+                attached.machine_access(host.name), _INACTIVE, filter(None, host.units.values())
+            )
+        except HostError as error:
+            return [error.message]
+        return [
+            f"{unit} is not active on {host.name} (systemctl start {unit})" for unit in records["inactive"]
+        ]
+
+    hosts = (host for host in attached.hosts if str(host.via).startswith(SSH))
+    return "; ".join(chain.from_iterable(await asyncio.gather(*map(on_host, hosts))))
+
+
+def _repair(cluster: AttachedCluster, view: ClusterView) -> str:
+    attached, steps = cluster.attached, []
+    for node in (node for node in view.nodes if not node.healthy):
+        units = attached.host(node.name).units
+        if unit := units.get(attached.manager) or units.get("postgres"):
+            steps.append(f"on {node.name}, read journalctl -u {unit} and run systemctl start {unit}")
+    if any(not node.healthy for node in view.nodes) and view.primary:
+        steps.append(f"rebuild a standby that still does not follow {view.primary}")
+    return "; ".join([*steps, f"run outlast doctor --lab {attached.name} to find the cause"])

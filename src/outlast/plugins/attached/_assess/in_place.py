@@ -1,0 +1,197 @@
+"""``outlast assess NAME --in-place``: the failures happen on the user's own cluster, which must survive them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec
+from outlast.config.drill import _ENTRY_HOST
+from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._assessment_plan import AssessmentPlan
+from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
+from outlast.plugins._stack.client_path import PROXIES
+from outlast.plugins.attached._assess import earlier
+from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
+from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
+from outlast.plugins.attached._assess.reading import RunningDeployment, by_host, read_deployment
+from outlast.plugins.attached._other_writers import refuse_other_writers
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.session import reserved
+from outlast.systems.assessment import FailureMode
+from outlast.systems.registry import system
+
+_SAFE: Final = (
+    *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
+    *("process_kill", "process_pause", "service_stop", "switchover"),
+)
+"""A hook for any other fault does not add that to the list."""
+_KEY_RULE: Final = "patroni-overwrites-leader-key"
+_FIRST_CHECK_S: Final = 10.0
+_NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
+
+
+@contextlib.asynccontextmanager
+async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIterator[InPlace]:
+    """Read an attached cluster, and keep other commands away from it for a with block. Raises OutlastError."""
+    cluster = _attached_cluster(name)
+    stored = earlier.earlier_assessments(cluster.attached)
+    resumed = earlier.to_resume(stored, request) if resume else None
+    async with reserved(cluster, for_sessions=True):
+        if not request.dry_run:
+            try:
+                await _usable_primary(cluster, request, _FIRST_CHECK_S)
+            except PlaceUnusableError as error:  # nothing has started, so this is a refusal
+                raise UnavailableError(error.message, hint=error.hint) from error
+        deployment = await read_deployment(cluster.attached, request)
+        if resumed and resumed.digest != deployment.digest:
+            raise ConfigError(
+                f"the configuration of {name} has changed since its last assessment",
+                key="--resume",
+                hint="omit it, to test every failure again and compare the results",
+            )
+        earlier.note_configuration(request.store, cluster.attached, deployment.digest)
+        done = earlier.judged_runs(resumed.assessment) if resumed else {}
+        yield InPlace(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
+
+
+def _attached_cluster(name: str) -> AttachedCluster:
+    if name not in lookup.labs() or not lookup.is_attached(name):
+        raise ConfigError(
+            f"{name} is not the name of an attached cluster",
+            key="--in-place",
+            hint="first run: outlast attach ssh://HOST,HOST --name NAME --allow load --allow faults=all",
+        )
+    cluster = lookup.attach(name, lookup.LOOK)
+    assert isinstance(cluster, AttachedCluster)
+    if cluster.attached.platform:
+        raise UnavailableError(
+            f"--in-place does not support clusters on {cluster.attached.platform}",
+            hint=f"run single failures with outlast drill --lab {name}",
+        )
+    return cluster
+
+
+async def _usable_primary(cluster: AttachedCluster, request: PlaceRequest, timeout_s: float) -> str:
+    primary = await healthy_primary(cluster, request.progress, timeout_s)
+    try:
+        await refuse_other_writers(cluster)
+    except (ClusterError, UnavailableError) as error:
+        raise PlaceUnusableError(error.message, hint=error.hint) from error
+    return primary
+
+
+class InPlace(AttachedPlace):
+    """Runs the safe part of the list, and stops as soon as the cluster needs a repair.
+
+    Args:
+        done: The runs that a resumed assessment has already made, by the name of their failure.
+        before: The last assessment of another configuration, and its results.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        deployment: RunningDeployment,
+        request: PlaceRequest,
+        done: Mapping[str, RunEnd],
+        before: tuple[str, tuple[TestedFailure, ...]],
+    ) -> None:
+        super().__init__(name, deployment.subject, deployment.names, request)
+        self.title = f"in place, on the attached cluster {name}"
+        self._unread = deployment.unread
+        self._done = dict(done)
+        self._before = before
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Put the failures that have already run first, so that another interruption cannot lose their results."""
+        return sorted(
+            super().failures(spec),
+            key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
+        )
+
+    def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
+        """Also leave out what is not safe. A proxy's failure proves nothing to clients that bypass it."""
+        if not _is_safe(failure):
+            return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
+        steps = failure.drill.timeline
+        if any(step.fault == "host_frozen" for step in steps) and self._takes_leader_key_back():
+            reason = (
+                f"a resumed primary could take the leader key back ({_KEY_RULE}), and its standbys would need a "
+                "rebuild; upgrade Patroni, or test this in a lab"
+            )
+            return ExcludedFailure(failure, reason, shortens_list=True)
+        hits_route = any(step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
+        if hits_route and not cluster.attached.clients:
+            reason = "the clients would connect directly to the nodes; set `clients` in the cluster file"
+            return ExcludedFailure(failure, reason, shortens_list=True)
+        return super().exclusion(failure, cluster)
+
+    def _takes_leader_key_back(self) -> bool:
+        spec = self.subject.spec
+        return any(item.rule == _KEY_RULE for item in system(spec.system)._review(spec) or ())
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Add what only the hosts' files would have put on the list."""
+        if not self._unread:
+            return super().untested(spec)
+        what = "The review, and the failures of proxies, virtual addresses and the DCS"
+        return [
+            UntestedItem(what, f"the hosts' files were not read: {self._unread}"),
+            *super().untested(spec),
+        ]
+
+    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
+        """Leave out what has already run. Raises ConfigError if that is everything."""
+        failures = tuple(failure for failure in plan.failures if failure.name not in self._done)
+        if not failures:
+            raise ConfigError(
+                "the last assessment has tested every failure", key="--resume", hint="omit it to start again"
+            )
+        return replace(plan, failures=failures)
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Return the result that a resumed assessment has, or else run the drill."""
+        return self._done.pop(run.drill.name, None) or await super().run(run)
+
+    async def usable_primary(self) -> str:
+        """Also require that no other client writes."""
+        return await _usable_primary(self.cluster(), self.request, HEALTH_TIMEOUT_S)
+
+    async def leave(self) -> None:
+        """Require that the cluster is as healthy as it was found."""
+        await healthy_primary(self.cluster(), self.request.progress)
+
+    def completed(self, assessment: Assessment) -> Assessment:
+        """Mark each fix as not yet verified, and add the results from before the last change."""
+        findings = tuple(replace(finding, remedy=_untried(finding.remedy)) for finding in assessment.findings)
+        compared_with, tested_before = self._before
+        return replace(
+            assessment,
+            in_place=True,
+            review=tuple(
+                replace(item, file=by_host(item.file, self.request.store)) for item in assessment.review
+            ),
+            findings=findings,
+            recommendation=_untried(assessment.recommendation),
+            compared_with=compared_with,
+            tested_before=tested_before,
+        )
+
+
+def _is_safe(failure: FailureMode) -> bool:
+    """Return whether a failure leaves the disks and the archive alone, and hits only a cluster that is healthy."""
+    steps = failure.drill.timeline
+    is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
+    writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
+    is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
+    return not (is_harmful or writes_much or is_sequence)
+
+
+def _untried(remedy: TriedRemedy | None) -> TriedRemedy | None:
+    return None if remedy is None else replace(remedy, verified=False, result=_NOT_TRIED)

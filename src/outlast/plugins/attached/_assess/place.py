@@ -1,0 +1,218 @@
+"""The base of every place that runs an assessment's drills on an attached lab."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from outlast._secrets import redacted_command
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec, DrillSpec
+from outlast.errors import ConfigError, OutlastError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun
+from outlast.experiments.campaigns.executor import run_end
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._assessment_plan import AssessmentPlan
+from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference
+from outlast.history._rule_settings import RULE_SETTINGS
+from outlast.history.assessment import Assessment, UntestedItem
+from outlast.plugins._stack.failures import StackFailures
+from outlast.plugins._stack.section import SYSTEM, facts_of
+from outlast.plugins._stack.subject import AssessedCluster
+from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
+from outlast.plugins.attached._assess.health import healthy_primary
+from outlast.plugins.attached._host_facts import NodeHosts
+from outlast.plugins.attached._refusals import DrillRefusal, RefusalKind, drill_refusal
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.report.run_report import RunReport
+from outlast.run.drill import run_drill
+from outlast.run.prepare import plan_drill, prepare_drill
+from outlast.run.request import RunRequest
+from outlast.systems.assessment import FailureMode
+from outlast.systems.base import OutageModel
+from outlast.systems.registry import system
+
+_NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
+"""Keeps a translation's list from restarting a killed manager, which only the user's own unit may do."""
+ONLY_IN_A_LAB: Final = "only a lab can test this"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlaceRequest:
+    """What the command line asks of a place.
+
+    Attributes:
+        store: The assessment's directory, in which the place may keep the deployment's files.
+        command: The words of the command that repeats the assessment, without ``--only`` and ``--seed``.
+        ignore: The rules of the review that are turned off.
+        dry_run: Whether only the list is wanted.
+        settings: The values of ``--set``.
+    """
+
+    store: Path
+    command: Sequence[str]
+    progress: Callable[[str], None]
+    rto_s: float | None = None
+    only: tuple[str, ...] = ()
+    ignore: Sequence[str] = ()
+    dry_run: bool = False
+    accept_differences: bool = False
+    allow_network: bool = False
+    settings: Sequence[str] = ()
+
+
+class AttachedPlace:
+    """Implements ``AssessedPlace``, without fixes. A subclass sets ``title``, and overrides what differs.
+
+    Attributes:
+        lab: The name of the attached lab. It is opened again for each run, so it may be replaced in between.
+        subject: The deployment that runs there.
+        names: The attached name of each of that deployment's hosts, where the two differ.
+    """
+
+    title = ""
+    tries_fixes = False
+    overhead_s = 20.0
+
+    def __init__(
+        self, lab: str, subject: AssessedCluster, names: Mapping[str, str], request: PlaceRequest
+    ) -> None:
+        self.lab = lab
+        self.subject = subject
+        self.names = names
+        self.request = request
+        self._sound_hosts: NodeHosts | None = None
+        self._listed: list[tuple[ClusterSpec, Sequence[FailureMode | ExcludedFailure]]] = []
+
+    def cluster(self) -> AttachedCluster:
+        """Return the attached cluster, as it is recorded now."""
+        cluster = lookup.attach(self.lab, lookup.LOOK)
+        assert isinstance(cluster, AttachedCluster)
+        return cluster
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Return the list, the gentlest failure first."""
+        for known, failures in self._listed:
+            if known == spec:
+                return failures
+        cluster, failures = self.cluster(), list[FailureMode | ExcludedFailure]()
+        unaided = replace(spec, differences=(_NO_RESTART,))
+        for listed in sorted(system(spec.system).failures(unaided), key=harshness):
+            failure = for_attached(listed, self.names)
+            failures.append(self.exclusion(failure, cluster) or failure)
+        self._listed.append((spec, failures))
+        return failures
+
+    def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
+        """Return why a failure does not run here, or None if it does."""
+        drill = on_lab(failure.drill, self.names, "", "")
+        refusal = drill_refusal(cluster.attached, drill)
+        if refusal and refusal.kind is RefusalKind.NOT_OFFERED:
+            return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
+        reason = _with_grants(refusal, cluster.attached, drill) if refusal else _obstacle(cluster, drill)
+        return ExcludedFailure(failure, reason, shortens_list=True) if reason else None
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Return what the list does not cover, without the limits of a lab's hosts."""
+        if spec.system != SYSTEM:
+            return system(spec.system).untested_failures(spec)
+        catalog = StackFailures(spec)
+        of_labs = list(catalog.untested_on_sealed_hosts())
+        return [item for item in catalog.untested() if item not in of_labs]
+
+    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
+        """Return the part of a plan that has yet to run, which is all of it."""
+        return plan
+
+    def replay(self, failure: str, seed: int) -> str:
+        """Return the assessment of one failure."""
+        return redacted_command([*self.request.command, "--only", failure, "--seed", str(seed)])
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Wait until the cluster is healthy, and run the drill as ``outlast drill --lab`` does."""
+        primary = await self.usable_primary()
+        try:
+            return await self._drilled(self._aimed(run, primary), run)
+        except OutlastError as error:
+            printed = json.dumps({"error": {"message": error.message, "hint": error.hint}})
+            return run_end(error.exit_code, printed.encode(), b"", run.folder)
+
+    def _aimed(self, run: PlacedRun, primary: str) -> DrillSpec:
+        """Return a run's drill for the primary of the moment. Raises UnavailableError."""
+        first = self.names.get(run.spec.primary().name, run.spec.primary().name)
+        drill = on_lab(run.drill, self.names, first, primary)
+        for listed, entry in zip(run.drill.timeline, drill.timeline, strict=True):
+            has_moved_there = entry.on == primary != first and is_about_one_host(
+                run.drill, listed, self.names
+            )
+            if has_moved_there and run.failure.tolerated:
+                raise UnavailableError(
+                    f"{primary} has become the primary, and this failure is meant for a standby"
+                )
+        return drill
+
+    async def _drilled(self, drill: DrillSpec, run: PlacedRun) -> RunEnd:
+        cluster = self.cluster()
+        cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
+        cluster.sound_hosts = self._sound_hosts
+        if run.spec.system == SYSTEM:  # the causes depend on the settings
+            cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
+        replay = "" if run.settings else self.replay(drill.name, run.seed)
+        request = RunRequest(run.seed, replay, lab=self.lab, new_folder=partial(_new_folder, run.folder))
+        async with cluster.reserve(faults=True):
+            result = await run_drill(
+                cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request
+            )
+        # Observing takes as long as a short drill, so it is repeated only where something was wrong.
+        hosts = cluster.node_hosts
+        if hosts and not hosts.unchecked and not any(problem.is_error for problem in hosts.problems):
+            self._sound_hosts = hosts
+        return run_end_of(result.report())
+
+    async def usable_primary(self) -> str:
+        """Wait until the next failure may run, and return the primary. Raises PlaceUnusableError."""
+        return await healthy_primary(self.cluster(), self.request.progress)
+
+    async def leave(self) -> None:
+        """Do nothing: only a cluster that outlives the assessment needs a check."""
+
+    def completed(self, assessment: Assessment) -> Assessment:
+        """Return the assessment unchanged."""
+        return assessment
+
+
+def _with_grants(refusal: DrillRefusal, attached: AttachedSpec, drill: DrillSpec) -> str:
+    """Return a refusal's reason, with every permission that the drill lacks."""
+    reason = "it is not allowed" if refusal.kind is RefusalKind.PERMISSION else refusal.reason
+    grants: list[str] = []
+    remaining: DrillRefusal | None = refusal
+    while remaining and remaining.grant and remaining.grant not in grants:
+        grants.append(remaining.grant)
+        remaining = drill_refusal(replace(attached, allow=(*attached.allow, *grants)), drill)
+    options = " ".join(f"--allow {grant}" for grant in grants)
+    return f"{reason}; add {options} to your outlast attach command" if grants else reason
+
+
+def _obstacle(cluster: AttachedCluster, drill: DrillSpec) -> str:
+    """Return what the cluster's file lacks for a drill, such as access to a machine, or ""."""
+    try:
+        prepare_drill(plan_drill(drill, cluster.spec), cluster)
+    except (ConfigError, UnavailableError) as error:
+        reason = error.reason if isinstance(error, ConfigError) else error.message
+        return f"{reason}; {error.hint}" if error.hint else reason
+    return ""
+
+
+def run_end_of(report: RunReport) -> RunEnd:
+    """Return a run's result as if its process had printed it."""
+    return RunEnd(int(report.verdict != "pass"), json.loads(json.dumps(report.to_document())))
+
+
+def _new_folder(parent: Path, name: str) -> Path:
+    (parent / name).mkdir(mode=0o700, parents=True)
+    return parent / name

@@ -1,0 +1,137 @@
+"""Reads the deployment of an attached cluster from what is running. It changes nothing there."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.config import ClusterSpec, to_document
+from outlast.errors import ConfigError
+from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.facts.model import FACTS_FILE
+from outlast.plugins._stack.collect.output import collect_hosts
+from outlast.plugins._stack.fixes import changes_of
+from outlast.plugins._stack.patches import relative_name
+from outlast.plugins._stack.reader import describe
+from outlast.plugins._stack.section import SYSTEM
+from outlast.plugins._stack.subject import AssessedCluster, read_subject
+from outlast.plugins.attached._assess.place import PlaceRequest
+from outlast.plugins.attached._ssh.discovery import refresh_shared
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.systems.registry import system
+
+_HOSTS: Final = "hosts"
+_CHANGES_BY_ITSELF: Final = re.compile(
+    r"(?m)^[ \t]*(#|primary_conninfo|primary_slot_name|recovery_target\w*).*|pw[0-9a-f]{30}|\b(md5)?[0-9a-f]{32}\b"
+    r"|(?<=Basic )\S+"
+)
+"""Comments, what a failover rewrites, and the random replacements of passwords."""
+_WRITTEN_BY_PATRONI: Final = "overwritten by Patroni"
+"""From the first lines of the files that it derives from its settings and the node's role."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunningDeployment:
+    """What an attached cluster runs.
+
+    Attributes:
+        names: The attached name of each of its hosts.
+        digest: Changes with the configuration, but not with the roles of the nodes.
+        unread: Why the hosts' files were not read, or "".
+    """
+
+    subject: AssessedCluster
+    names: Mapping[str, str]
+    digest: str
+    unread: str = ""
+
+
+async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> RunningDeployment:
+    """Return the hosts' files as a deployment, or else the settings that the servers report.
+
+    The lab's record of what the hosts share is brought up to date.
+
+    Raises:
+        HostError: A host cannot be reached.
+        ClusterError, ConfigError: The servers' settings cannot be read either.
+    """
+    if not attached.hosts or not all(host.via for host in attached.hosts):
+        return await _translated(attached, "it was not attached with ssh://HOST,HOST")
+    request.progress(f"reading {', '.join(host.name for host in attached.hosts)}")
+    directory = request.store / _HOSTS
+    accesses = [attached.machine_access(host.name) for host in attached.hosts]
+    collected, _notes = await collect_hosts(accesses, directory)
+    await refresh_shared(attached, collected, directory)
+    try:
+        spec = _as_deployed(directory, attached, request)
+    except ConfigError as error:
+        return await _translated(attached, by_host(error.message, request.store))
+    by_via = {host.via: host.name for host in attached.hosts}
+    names = {host.name: by_via[host.live.access.via] for host in collected}
+    subject = AssessedCluster(spec, (), (attached.name,), partial(_changes_on_hosts, spec, request.store))
+    return RunningDeployment(subject, names, _digest_of_files(directory))
+
+
+def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest) -> ClusterSpec:
+    """The cluster itself runs, so nothing that a lab would do differently applies."""
+    document = describe([str(directory)]) | {"name": attached.name, "differences": []}
+    document["stack"] = {**document["stack"], "ignore": list(request.ignore)}
+    if attached.clients:
+        stated = conninfo_to_dict(attached.clients)
+        entry = make_conninfo("", **{key: stated[key] for key in ("host", "port", "dbname") if key in stated})
+        spec = ClusterSpec(**document | {"stack": document["stack"] | {"entry": entry}})
+        if system(SYSTEM).illegal(spec) is None:  # otherwise the entry point is on none of these hosts
+            return spec
+    return ClusterSpec(**document)
+
+
+def _changes_on_hosts(
+    spec: ClusterSpec, store: Path, settings: Mapping[str, object]
+) -> tuple[ConfigChange, ...]:
+    """Return a fix whose files are named by their host and path, and not by the place of the copy."""
+    return tuple(
+        replace(change, file=by_host(change.file, store), diff=by_host(change.diff, store))
+        for change in changes_of(spec, settings)
+    )
+
+
+def by_host(text: str, store: Path) -> str:
+    """Return a text in which each collected file is named HOST/PATH, wherever the copy is."""
+    directory = store / _HOSTS
+    for name in (str(directory), relative_name(str(directory))):
+        text = re.sub(rf"(^|(?<=\s)|(?<=\b[ab]/))/?{re.escape(name.lstrip('/'))}/", "", text)
+    return text
+
+
+def _digest_of_files(directory: Path) -> str:
+    lines = {}
+    for path in sorted(directory.rglob("*")):
+        if path.is_file() and path.name not in (FACTS_FILE, "hosts") and not path.name.endswith("pgpass"):
+            text = path.read_text(errors="replace")
+            kept = [line for line in _CHANGES_BY_ITSELF.sub("", text).splitlines() if line.strip()]
+            if kept and _WRITTEN_BY_PATRONI not in text:
+                lines[str(path.relative_to(directory))] = sorted(kept) if path.parent == directory else kept
+    return _digest(lines)
+
+
+async def _translated(attached: AttachedSpec, reason: str) -> RunningDeployment:
+    subject = await read_subject([attached.name])
+    warning = (
+        f"the hosts' files were not read, so there is no review and no test of a proxy or the DCS: {reason}"
+    )
+    document = to_document(subject.spec)
+    settings = {key: value for key, value in document.items() if key not in ("nodes", "differences")}
+    spec = replace(subject.spec, differences=())
+    return RunningDeployment(replace(subject, spec=spec, warnings=(warning,)), {}, _digest(settings), reason)
+
+
+def _digest(content: object) -> str:
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

@@ -1,0 +1,136 @@
+"""The attached cluster of a scratch project: every fault is allowed, whether or not a standby could take over."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast.config import ClusterSpec, DrillSpec
+from outlast.errors import ClusterError, HostError
+from outlast.faults.base import Fault
+from outlast.history._rule_settings import RULE_SETTINGS
+from outlast.hosts.base import Lab
+from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
+from outlast.plugins.attached._containers.logs import copy_log
+from outlast.plugins.attached._containers.machines import ContainerMachines
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.session import session
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.servers.remote_probe import ServerSighting
+from outlast.systems import credentials
+from outlast.systems.base import ClusterView
+from outlast.systems.remote import CollectedLogs
+from outlast.systems.wait import accepted, wait_for
+
+
+class ScratchCluster(AttachedCluster):
+    """A cluster in containers that Outlast has started, and will remove."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
+        self.containers = ContainerMachines(lab.folder)
+        facts = self.containers.facts
+        super().__init__(lab, replace(spec, sync=facts["sync"]), replace(attached, sync=facts["sync"]))
+        self.credentials = credentials.load(lab.folder)
+        self._failback_s = facts["failback_s"]
+        self._run_notes = {RULE_SETTINGS: facts["settings"]}
+
+    def guard(self, kind: Fault) -> Fault:
+        """Return a fault in the form that works on containers."""
+        if kind.name in CONTAINER_FAULTS and not isinstance(kind, CONTAINER_FAULTS[kind.name]):
+            return CONTAINER_FAULTS[kind.name](kind, self.containers)
+        return kind
+
+    def restrict(self, drill: DrillSpec) -> DrillSpec:
+        """Return the drill: a copy needs no limits."""
+        return drill
+
+    @contextlib.asynccontextmanager
+    async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
+        """Reserve the cluster, without agents inside its containers."""
+        shutil.rmtree(self.lab.folder / "logs", ignore_errors=True)
+        async with session(self, faults=False):
+            yield
+
+    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+        """Keep the mode of the configuration. The servers show none while no standby is synchronous."""
+
+    async def view(self) -> ClusterView:
+        """Return the servers' state. The cluster is not ready while one of its other containers is down."""
+        view = await super().view()
+        for host, container in self.containers.containers.items() if view.ready else ():
+            if not container.port and (state := await self.containers.state(host)) in (
+                "exited",
+                "restarting",
+            ):
+                return replace(view, ready=False, missing=f"the container of {host} is {state}")
+        return view
+
+    async def entry_host(self) -> str | None:
+        """Return the host that has the address to which clients connect first."""
+        address = str(conninfo_to_dict(self.attached.clients)["host"]).partition(",")[0]
+        for host, container in self.containers.containers.items():
+            routes = await self.containers.control.read(container.name, "/proc/1/net/fib_trie")
+            if address in "".join(routes.values()).split():
+                return host
+        return None
+
+    async def needs_restart(self, host: str, program: str) -> bool:
+        """Return whether a killed program stays down, and an operator would restart its container."""
+        state = await self.containers.state(host)
+        if state in ("restarting", "paused") or await self.containers.processes(host, program):
+            return False
+        if program != "postgres":
+            return True
+        if "patroni" in self.containers.containers[host].programs:
+            return state != "running"
+        return not await self._awaits_operator(host)
+
+    async def _awaits_operator(self, node: str) -> bool:
+        """Return whether a server stays down after a failover. Starting it could give the cluster two primaries."""
+        if "patroni" in self.containers.containers[node].programs or node not in self.containers.killed:
+            return False
+        return not await self.containers.processes(node, "postgres") and await self.primary() is not None
+
+    async def switchover(self, target: str | None) -> str:
+        """Run ``patronictl switchover`` on the primary, and return the new one."""
+        if (old := await self.primary()) is None:
+            raise ClusterError("cannot switch over: the cluster has no primary")
+        candidate = ["--candidate", self.containers.containers[target].member] if target else []
+        status, output = await self.patronictl(old, "switchover", "--force", *candidate)
+
+        async def unmoved() -> str:
+            return "" if await self.primary() not in (None, old) else f"patronictl on {old}: {output}"
+
+        with accepted():  # the user's own command failed, so that counts against the cluster
+            await wait_for(unmoved, 0 if status else 10, "a new primary")
+        return str(await self.primary())
+
+    async def patronictl(self, node: str, *arguments: str) -> tuple[int, str]:
+        """Run it as a node's Patroni runs. Return its exit status, and the end of its output without tables."""
+        container = self.containers.containers[node]
+        if not (running := await self.containers.processes(node, "patroni")):
+            raise ClusterError(f"Patroni is not running on {node}")
+        argv = ["patronictl", *(["-c", container.config] if container.config else []), *arguments]
+        status, output = await self.containers.control.run_beside(container.name, running[0], argv)
+        return status, " ".join(line for line in output.splitlines() if not line.startswith(("|", "+")))[
+            -400:
+        ]
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return the copy of a container's output that ``collect_logs`` has made."""
+        return {path.stem: path for path in (self.lab.folder / "logs" / node).glob("*.log")}
+
+    async def collect_logs(self, since_ns: int) -> CollectedLogs:
+        """Copy the output of each container."""
+        notes = []
+        for host in self.containers.containers:
+            try:
+                await copy_log(self.containers, host, self.lab.folder / "logs" / host)
+            except HostError as error:
+                notes.append(f"cannot read the log of {host}: {error.message}")
+        return CollectedLogs(notes=tuple(notes), system=self.containers.facts["manager"])

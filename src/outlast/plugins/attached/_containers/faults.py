@@ -1,0 +1,276 @@
+"""The faults on containers. All are injected from outside, and proved by their effect."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+import signal
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, cast
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, End, Fault, Injection, number, of_target
+from outlast.faults.process.process_signal import MANAGER, SERVER
+from outlast.history.history import JSON, Ending
+from outlast.hosts.attached import remote_agent
+from outlast.net import nft
+from outlast.net.base import Rule
+from outlast.net.netlink import NetlinkMessage, encode_batch
+from outlast.net.ruleset import cable_table, cut_table, remove_table
+from outlast.plugins.attached._containers.machines import ContainerMachines
+from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
+
+_KNOCK_S: Final = 0.5
+_ANY_PORT: Final = 9
+"""Nothing listens there, so a machine that can be reached refuses the connection."""
+_VRRP_GROUP: Final = "224.0.0.18"
+_EXIT_S: Final = 5.0
+_STOP_S: Final = {"dcs_kill": 0, "service_stop": 2}
+"""A pooler may wait for its clients to leave, which the workload's never do."""
+
+
+class _ContainerFault(Fault):
+    """Stands in for a lab's fault of the same name. A subclass acts on one host at a time."""
+
+    probe_s = 1.0
+
+    def __init__(self, kind: Fault, machines: ContainerMachines) -> None:
+        self.name, self.about, self.mechanism = kind.name, kind.about, kind.mechanism
+        self.params, self.on, self.lasts, self.scope = kind.params, kind.on, kind.lasts, kind.scope
+        self.machines = machines
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Record what ``observe`` finds on each target."""
+        before = await asyncio.gather(*(self.observe(host, params) for host in targets))
+        details: dict[str, JSON] = {"before": dict(zip(targets, before, strict=True))}
+        return Injection(self.name, targets, params, details | {"table": f"outlast-{secrets.token_hex(4)}"})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        await asyncio.gather(*(self.inject(host, injection) for host in injection.targets))
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        effects = await asyncio.gather(*(self.proof(host, injection) for host in injection.targets))
+        return Effect(all(effect.bit for effect in effects), "; ".join(effect.words for effect in effects))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        await asyncio.gather(*(self.undo(cluster, host, injection) for host in injection.targets))
+
+    async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
+        """Return the state that ``proof`` compares with."""
+        return await self.machines.state(host)
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        raise NotImplementedError
+
+    async def proof(self, host: str, injection: Injection) -> Effect:
+        raise NotImplementedError
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        raise NotImplementedError
+
+    async def _filter(self, host: str, *batches: Sequence[NetlinkMessage]) -> None:
+        await self.machines.call(
+            host, "filter_packets", batches=[encode_batch(batch).hex() for batch in batches]
+        )
+
+
+class _SilentContainer(_ContainerFault):
+    """Drops all of a container's packets and pauses it. After a power-off, healing kills it and starts it again.
+
+    A paused container keeps its name and its address, as a dead machine does, and no restart policy revives it.
+    """
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        if await self.machines.state(host) == "running":
+            await self._filter(host, cable_table(plugged=False))
+            await self.machines.control.docker(self.machines.containers[host].name, "pause")
+
+    async def proof(self, host: str, injection: Injection) -> Effect:
+        if (state := await self.machines.state(host)) != "paused":
+            return Effect(False, f"the container of {host} is {state}")
+        for address in self.machines.containers[host].addresses.values():
+            if await asyncio.to_thread(remote_agent.knock, address, _ANY_PORT, _KNOCK_S, False) != "silent":
+                return Effect(False, f"{host} still responds at {address}")
+        return Effect(True, f"{host} runs nothing, and does not respond on the network")
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        is_paused = await self.machines.state(host) == "paused"
+        if is_paused and self.name == "host_power_off":
+            await self.machines.boot(host, stop_s=0)
+            return
+        await self._filter(host, cable_table(plugged=True))
+        if is_paused:
+            await self.machines.control.docker(self.machines.containers[host].name, "unpause")
+
+
+class _StoppedContainer(_ContainerFault):
+    """Stops a container with its own stop signal, or kills one of the DCS. It then stays down."""
+
+    async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
+        """Return when the container started, or "" if it is not running."""
+        state = (await self.machines.control.inspect(self.machines.containers[host].name))["State"]
+        return str(state["StartedAt"]) if state["Running"] else ""
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        await self.machines.stop(host, _STOP_S.get(self.name))
+
+    async def proof(self, host: str, injection: Injection) -> Effect:
+        if not of_target(injection, "before", host):
+            return Effect(False, f"the container of {host} was not running")
+        state = await self.machines.state(host)
+        return Effect(state == "exited", f"the container of {host} is {state}")
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        """Start the container, also if it is still on its way down."""
+        if await self.observe(host, {}) in ("", of_target(injection, "before", host)):
+            await self.machines.boot(host, stop_s=_STOP_S.get(self.name))
+
+
+class _SignalledProgram(_ContainerFault):
+    """Kills or suspends a program. If that ends its container, only the restart policy brings it back."""
+
+    def _program(self, host: str, params: Mapping[str, JSON]) -> str:
+        programs, stated = self.machines.containers[host].programs, str(params["process"])
+        return {MANAGER: programs[0], SERVER: programs[-1]}.get(stated, stated)
+
+    async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
+        """Return when each of the program's processes started. Pids repeat in a restarted container."""
+        return [
+            process.started for process in await self.machines.processes(host, self._program(host, params))
+        ]
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        sent = signal.SIGSTOP if self.name == "process_pause" else signal.SIGKILL
+        await self.machines.signal(host, self._program(host, injection.params), sent)
+
+    async def proof(self, host: str, injection: Injection) -> Effect:
+        program = self._program(host, injection.params)
+        if not (before := cast("list[int]", of_target(injection, "before", host))):
+            return Effect(False, f"{program} was not running on {host}")
+        for _ in range(int(scaled(_EXIT_S) * 10)):  # a signal takes effect when its process is next scheduled
+            left = [
+                process
+                for process in await self.machines.processes(host, program)
+                if process.started in before
+            ]
+            if self.name == "process_pause" and left and all(process.is_stopped for process in left):
+                return Effect(True, f"{program} on {host} is suspended")
+            if self.name != "process_pause" and not left:
+                return Effect(True, f"{program} on {host} was killed")
+            await asyncio.sleep(0.1)
+        return Effect(False, f"{program} on {host} is still running")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Detect that the program runs again."""
+        (host,) = injection.targets
+        program, before = (
+            self._program(host, injection.params),
+            cast("list[int]", of_target(injection, "before", host)),
+        )
+        running = [
+            process for process in await self.machines.processes(host, program) if not process.is_stopped
+        ]
+        if running and running[0].started not in before:
+            return End(Ending.RECOVERED, f"{program} on {host} was restarted")
+        return End(Ending.LEAKED, f"{program} on {host} is running again") if running else None
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        program = self._program(host, injection.params)
+        if self.name == "process_pause":
+            await self.machines.signal(host, program, signal.SIGCONT)
+        elif await cast("Any", cluster).needs_restart(host, program):
+            await self.machines.boot(host)
+
+
+class _CrashingProgram(_SignalledProgram):
+    """Keeps killing a program, for as long as this process lives."""
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        async def keep_killing() -> None:
+            while True:
+                await asyncio.sleep(number(injection.params, "every_s"))
+                await self.machines.signal(host, self._program(host, injection.params), signal.SIGKILL)
+
+        await super().inject(host, injection)
+        self.machines.killers[host] = asyncio.create_task(keep_killing())
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        (host,) = injection.targets
+        killer = self.machines.killers[host]
+        return End(Ending.LEAKED, f"the kills on {host} have stopped") if killer.done() else None
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        if killer := self.machines.killers.pop(host, None):
+            killer.cancel()
+        await super().undo(cluster, host, injection)
+
+
+class _CutContainer(_ContainerFault):
+    """Drops the packets between a container and its peers, on all of their networks. Clients still reach it."""
+
+    def _far_end(self, host: str, params: Mapping[str, JSON]) -> tuple[list[str], list[int]]:
+        """Return the peers, and the ports to cut, or none for all traffic."""
+        containers, facts = self.machines.containers, self.machines.facts
+        servers = {name: container.port for name, container in containers.items() if container.port}
+        kinds = {
+            "isolate": (list(containers), []),
+            "dcs-only": (facts["dcs"] or list(servers), facts["dcs_ports"]),
+            "replication-only": (list(servers), sorted(set(servers.values()))),
+        }
+        if params["kind"] not in kinds or params["clients"] != "none":
+            raise ConfigError(f"containers cannot be partitioned with kind={params['kind']}")
+        peers, ports = kinds[str(params["kind"])]
+        named = peers if params["peers"] == "all" else str(params["peers"]).split(",")
+        return [name for name in named if name != host], ports
+
+    async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
+        """Return the addresses and ports of the peers that respond."""
+        (peers, ports), containers = self._far_end(host, params), self.machines.containers
+        places = [
+            (address, ports[0] if ports else _ANY_PORT)
+            for peer in peers
+            for network, address in containers[peer].addresses.items()
+            if network in containers[host].addresses
+        ]
+        if not (reached := await self.machines.call(host, "responding", places=places, timeout_s=scaled(2))):
+            raise HostError(
+                f"cannot test the partition: {host} reaches none of its peers even before the fault"
+            )
+        return cast("JSON", reached)
+
+    def _tables(self, host: str, injection: Injection) -> dict[str, str]:
+        """Return the name of a table for each address at which the host receives packets."""
+        addresses = (*self.machines.containers[host].addresses.values(), _VRRP_GROUP)
+        return {address: f"{injection.details['table']}-{at}" for at, address in enumerate(addresses)}
+
+    async def inject(self, host: str, injection: Injection) -> None:
+        (peers, ports), tables = self._far_end(host, injection.params), self._tables(host, injection)
+        far = [address for peer in peers for address in self.machines.containers[peer].addresses.values()]
+        ends = tuple(tables), (*far, _VRRP_GROUP)
+        rules = [Rule(*ends, ports=tuple(ports)), Rule(*reversed(ends), ports=tuple(ports))]
+        await self._filter(host, *(cut_table(name, rules, address) for address, name in tables.items()))
+
+    async def proof(self, host: str, injection: Injection) -> Effect:
+        places = of_target(injection, "before", host)
+        if await self.machines.call(host, "responding", places=places, timeout_s=_KNOCK_S):
+            return Effect(False, f"{host} can still reach its peers")
+        return Effect(
+            True, f"{host} can no longer reach {', '.join(self._far_end(host, injection.params)[0])}"
+        )
+
+    async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
+        names = self._tables(host, injection).values()
+        await self._filter(host, *(remove_table(nft.FAMILY_IPV4, name) for name in names))
+
+
+CONTAINER_FAULTS: Final[Mapping[str, type[_ContainerFault]]] = {
+    **dict.fromkeys(("host_power_off", "host_frozen"), _SilentContainer),
+    **dict.fromkeys(("host_shutdown", "service_stop", "stop_all_start_all", "dcs_kill"), _StoppedContainer),
+    **dict.fromkeys(("process_kill", "process_pause"), _SignalledProgram),
+    "crash_loop": _CrashingProgram,
+    "net_partition": _CutContainer,
+}

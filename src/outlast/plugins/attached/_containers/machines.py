@@ -1,0 +1,101 @@
+"""The containers of a scratch project as a cluster's machines, and the record of them in its lab."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import signal
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
+from outlast.hosts.docker.daemon import TIMEOUT_S
+from outlast.plugins.attached._containers import RECORD
+from outlast.plugins.attached._containers.programs import program_of
+from outlast.timeout_scaling import scaled
+
+_DOCKER_STOP_S: Final = 10
+_STOP_MAX_S: Final = 30
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterContainer:
+    """A container that runs a part of the cluster.
+
+    Attributes:
+        name: Docker's name for it.
+        addresses: By network.
+        assigned: Those of the addresses that Docker chose.
+        programs: The first is the manager, if it has one.
+        port: PostgreSQL's, or 0.
+        config: The file of its manager, or "".
+        member: The manager's name for it.
+    """
+
+    name: str
+    addresses: dict[str, str]
+    assigned: dict[str, str]
+    programs: list[str]
+    port: int = 0
+    config: str = ""
+    member: str = ""
+
+
+class ContainerMachines:
+    """The containers that a lab records, by the names of their hosts.
+
+    Attributes:
+        facts: The rest of the record: ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``failback_s`` and ``settings``.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self.facts = json.loads((folder / RECORD).read_text())
+        self.containers = {
+            host: ClusterContainer(**fields) for host, fields in self.facts["containers"].items()
+        }
+        self.control = ProjectControl(self.facts["project"], Path(self.facts["agent"]))
+        self.killers: dict[str, asyncio.Task[None]] = {}
+        """The crash loops that are in force, by host."""
+        self.killed: set[str] = set()
+        """The hosts on which this process has killed a program."""
+
+    async def state(self, host: str) -> str:
+        """Return Docker's word for a container's state, such as ``running``, ``paused`` or ``exited``."""
+        return str((await self.control.inspect(self.containers[host].name))["State"]["Status"])
+
+    async def processes(self, host: str, program: str) -> list[ContainerProcess]:
+        """Return a program's processes, the oldest first."""
+        running = await self.control.processes(self.containers[host].name)
+        return [process for process in running if program_of(process) == program]
+
+    async def call(self, host: str, function: str, **arguments: object) -> list[object]:
+        """Call a function of the agent for a host."""
+        return await self.control.call(self.containers[host].name, function, **arguments) or []
+
+    async def signal(self, host: str, program: str, number: int) -> None:
+        if number == signal.SIGKILL:
+            self.killed.add(host)
+        pids = [process.pid for process in await self.processes(host, program)]
+        await self.call(host, "send_signal", pids=pids, number=number)
+
+    async def stop(self, host: str, stop_s: int | None = None) -> None:
+        """Stop a container, which its restart policy then leaves alone.
+
+        Args:
+            stop_s: After how long it is killed. The default is its ``stop_grace_period``, up to ``_STOP_MAX_S``.
+        """
+        name = self.containers[host].name
+        details = await self.control.inspect(name)
+        if stop_s is None:
+            stop_s = min(details["Config"].get("StopTimeout") or _DOCKER_STOP_S, _STOP_MAX_S)
+        if stop_s == 0 and details["State"]["Running"]:
+            await self.control.docker(name, "kill")
+        await self.control.docker(name, "stop", timeout=stop_s)
+        await self.control.docker(name, "wait", timeout=scaled(TIMEOUT_S))
+
+    async def boot(self, host: str, *, stop_s: int | None = None) -> None:
+        """Start a container at its former addresses. One that is running is stopped first, as by ``stop``."""
+        async with self.control.addressing:
+            await self.stop(host, stop_s)
+            await self.control.boot(self.containers[host].name, self.containers[host].assigned)

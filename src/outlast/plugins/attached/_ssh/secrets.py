@@ -1,0 +1,143 @@
+"""Reads Patroni's logins and certificates on the nodes' hosts when they are needed. They stay in memory."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import ssl
+from dataclasses import dataclass, field
+from functools import cache, cached_property
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import HostError, UnavailableError
+from outlast.hosts.agent import syscalls
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins.attached.api_tls import ApiTls
+from outlast.timeout_scaling import scaled
+
+_STRAGGLERS_S: Final = 3.0
+"""How long to wait for the other hosts once one has answered. A host may be down."""
+_FIRST_CERTIFICATE: Final = "record fact pem; sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{p;/END/q}' \"$1\""
+
+
+@dataclass(frozen=True, slots=True)
+class _NodeSecrets:
+    superuser: tuple[str, str] = field(repr=False)
+    api: tuple[str, str] = field(repr=False)
+    certificate: str
+
+
+class HostSecrets:
+    """The ``ApiSecrets`` of a cluster on SSH hosts, and its superuser's password.
+
+    Args:
+        nodes: The access to each node's host, with the unit of its Patroni.
+        tls: The user's own certificate files.
+    """
+
+    def __init__(self, nodes: tuple[tuple[MachineAccess, str], ...], tls: ApiTls) -> None:
+        self._nodes, self._tls = nodes, tls
+        self._found: list[_NodeSecrets] = []
+
+    @property
+    def passfile(self) -> str:
+        """The path of a libpq password file that lives as long as this process. ``fill_passfile`` fills it."""
+        return f"/proc/{os.getpid()}/fd/{self._descriptor}"
+
+    async def fill_passfile(self) -> None:
+        """Write the user's own lines, which win, and then the superuser's. Raises UnavailableError."""
+        if os.fstat(self._descriptor).st_size:
+            return
+        user, password = (re.sub(r"[:\\]", r"\\\g<0>", word) for word in (await self._read())[0].superuser)
+        own = b""
+        with contextlib.suppress(OSError):
+            own = Path(os.environ.get("PGPASSFILE") or Path.home() / ".pgpass").read_bytes()
+        os.pwrite(self._descriptor, own + f"\n*:*:*:{user}:{password}\n".encode(errors="surrogateescape"), 0)
+
+    async def login(self) -> tuple[str, str] | None:
+        """Return the login of the REST API, if it has one. Raises UnavailableError."""
+        login = (await self._read())[0].api
+        return login if all(login) else None
+
+    async def context(self) -> ssl.SSLContext | None:
+        """Return a context that trusts only the nodes' own certificates, or None if the user has named a CA."""
+        if self._tls.ca or "PATRONI_CTL_CACERT" in os.environ:
+            return None
+        try:
+            certificates = "".join(node.certificate for node in await self._read())
+        except UnavailableError as error:
+            raise ConnectionError(error.message) from None
+        if not certificates:
+            return None
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(cadata=certificates)
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.check_hostname = False  # This machine may know a host only by its address.
+        cert, key, password = (
+            os.environ.get(f"PATRONI_CTL_{name}", "") for name in ("CERTFILE", "KEYFILE", "KEYFILE_PASSWORD")
+        )
+        if self._tls.cert:
+            cert, key = self._tls.cert, self._tls.key
+        if cert:
+            context.load_cert_chain(cert, key or None, lambda: password)
+        return context
+
+    @cached_property
+    def _descriptor(self) -> int:
+        descriptor = syscalls.memfd_create("outlast-passfile")
+        os.fchmod(descriptor, 0o600)
+        return descriptor
+
+    async def _read(self) -> list[_NodeSecrets]:
+        if self._found:
+            return self._found
+        tasks = [asyncio.create_task(_read_node(*node)) for node in self._nodes]
+        found, errors = [], []
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None) as deadline:  # each script has a timeout of its own
+                    for finished in asyncio.as_completed(tasks):
+                        try:
+                            found.append(await finished)
+                        except HostError as error:
+                            errors.append(error.message)
+                        else:
+                            deadline.reschedule(asyncio.get_running_loop().time() + scaled(_STRAGGLERS_S))
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+        if not found:
+            raise UnavailableError(f"cannot read Patroni's logins on any node: {'; '.join(errors)}")
+        self._found = found
+        return found
+
+
+async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:
+    # imported lazily: loading a cluster file must stay fast
+    from outlast.plugins._deployment.facts.services import survey
+
+    running = (service for service in (await survey(access)).services if service.fact.program == "patroni")
+    patroni = next((service for service in running if service.fact.unit == unit), None)
+    if patroni is None:
+        raise HostError(f"{unit or 'Patroni'} is not running on {access.via}")
+    superuser, api = (
+        patroni.patroni_config.login("superuser"),
+        patroni.patroni_config.settings.below("restapi"),
+    )
+    path = api["certfile"].text
+    records = await patroni.ask("its certificate", _FIRST_CERTIFICATE, [path]) if path else None
+    return _NodeSecrets(
+        (superuser["username"].text or "postgres", superuser["password"].text),
+        (api["authentication.username"].text, api["authentication.password"].text),
+        records["fact"].get("pem", "") if records else "",
+    )
+
+
+@cache
+def host_secrets(nodes: tuple[tuple[MachineAccess, str], ...], tls: ApiTls) -> HostSecrets:
+    """Return this process's secrets of a cluster, so that its hosts are read only once."""
+    return HostSecrets(nodes, tls)

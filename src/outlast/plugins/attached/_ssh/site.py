@@ -1,0 +1,188 @@
+"""Reads the named hosts as ``outlast collect`` does, and tells which of their services form the cluster."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from outlast.errors import ClusterError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins._deployment.facts.model import ServerFact
+from outlast.plugins._deployment.facts.services import LiveHost
+from outlast.plugins._deployment.hosts import Stack, StackHost
+from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._deployment.model.patroni import local_config
+from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
+from outlast.plugins._deployment.services import HostService, services_at_boot, with_units
+from outlast.plugins._stack.collect.host import CollectedHost
+from outlast.plugins._stack.collect.output import collect_hosts
+from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.entry import virtual_addresses
+from outlast.plugins._stack.facts import host_facts
+from outlast.plugins.postgres.servers.remote_probe import is_local
+
+
+@dataclass(eq=False)
+class SiteHost:
+    """A named host.
+
+    Attributes:
+        files: Its configuration, with the passwords replaced.
+        patroni: The Patroni of this cluster, if the host has one.
+        port: The port of this cluster's server, or 0 if the host is not a node.
+    """
+
+    live: LiveHost
+    files: StackHost
+    patroni: HostService | None = None
+    port: int = 0
+
+    @property
+    def name(self) -> str:
+        """Its manager's name for it, or else its own."""
+        if self.patroni:
+            return local_config(self.patroni).name.text or self.files.name
+        is_member = self.port or self.is_witness
+        return self.live.facts.member_name if is_member and self.live.facts.member_name else self.files.name
+
+    @property
+    def is_witness(self) -> bool:
+        """Whether its server is repmgr's witness."""
+        manager = self.live.facts.manager
+        return manager is not None and manager.is_witness
+
+
+@dataclass(eq=False)
+class ObservedSite:
+    """The named hosts, in the user's order."""
+
+    hosts: list[SiteHost]
+    stack: Stack
+
+    @property
+    def nodes(self) -> list[SiteHost]:
+        """The hosts of the cluster's servers. There is at least one."""
+        return [host for host in self.hosts if host.port]
+
+    @property
+    def patroni(self) -> PatroniLocalConfig | None:
+        """The configuration of the first node's Patroni."""
+        service = self.nodes[0].patroni
+        return local_config(service) if service else None
+
+    @property
+    def primary(self) -> ServerFact | None:
+        """What was observed on the primary."""
+        return next((node.live.facts.server for node in self.nodes if node.live.facts.is_primary), None)
+
+    @cached_property
+    def virtual_addresses(self) -> dict[str, list[str]]:
+        """Each address that moves, with the names of the hosts that may hold it."""
+        return virtual_addresses(self.stack)
+
+    def hosts_at(self, name: str, seen_from: SiteHost) -> list[SiteHost]:
+        """Return the named hosts to which a name or an address in a host's configuration may lead."""
+        if is_local(name):
+            return [seen_from]
+        address = self.stack.address_of(name)
+        holders = self.virtual_addresses.get(address, ())
+        return [
+            host
+            for host in self.hosts
+            if host.files.name in holders or address in host.live.facts.own_addresses
+        ]
+
+    def unnamed_members(self) -> list[str]:
+        """Return the members of Patroni or repmgr whose hosts were not named."""
+        managers = filter(None, (node.live.facts.manager for node in self.nodes))
+        members = {name for manager in managers for name in (*manager.members, *manager.locations)}
+        return sorted(members - {host.name for host in self.hosts})
+
+    def unnamed(self) -> Iterator[str]:
+        """Describe the hosts that the cluster uses, and that were not named."""
+        node = self.nodes[0]
+        members = self.unnamed_members()
+        yield from (f"the member {name}" for name in members)
+        if not node.live.facts.manager and self.primary:
+            if len(self.primary.standbys) >= len(self.nodes):
+                yield f"one of the standbys {', '.join(standby.name for standby in self.primary.standbys)}"
+        elif not members and not self.primary and all(host.live.facts.server for host in self.nodes):
+            yield "the primary"
+        endpoints = self.patroni.dcs_endpoints if self.patroni else ()
+        stores = [endpoint.host for endpoint in endpoints if not self.hosts_at(endpoint.host, node)]
+        yield from (f"the DCS member {name}" for name in stores)
+        quorums = [host.live.facts.quorum for host in self.hosts if host.live.facts.quorum]
+        if quorums and not stores and (count := quorums[0].members - len(quorums)) > 0:
+            yield f"{count} of etcd's {quorums[0].members} members"
+        instances = Deployment(self.stack).vrrp_peers
+        peers = {peer for instance in instances for peer in instance.unicast_peers}
+        yield from (f"keepalived's peer {peer}" for peer in sorted(peers) if not self.hosts_at(peer, node))
+
+
+async def read_site(accesses: Sequence[MachineAccess]) -> ObservedSite:
+    """Observe the hosts. Raises HostError, ConfigError, or what ``site_of`` raises."""
+    with TemporaryDirectory(prefix="outlast-attach-") as temporary:
+        directory = Path(temporary, "hosts")
+        collected, _notes = await collect_hosts(accesses, directory)
+        return site_of(collected, directory, [str(access.via) for access in accesses])
+
+
+def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> ObservedSite:
+    """Return collected hosts in the order of ``vias``. Raises ClusterError unless most of them run one cluster."""
+    stack = with_units(read_directory(str(directory)))
+    files = {host.name: host for host in stack.hosts}
+    by_via = {str(host.live.access.via): SiteHost(host.live, files[host.name]) for host in collected}
+    hosts = [by_via[via] for via in vias]
+    if not _find_patroni_nodes(hosts):
+        _find_plain_nodes(hosts)
+    return ObservedSite(hosts, stack)
+
+
+def _find_patroni_nodes(hosts: Sequence[SiteHost]) -> bool:
+    """Mark the hosts that have a Patroni of the commonest scope. Return False if none has Patroni."""
+    found = [
+        (host, service, local_config(service).leader_key.removesuffix("/leader"))
+        for host in hosts
+        for service in services_at_boot(host.files)
+        if service.program == "patroni" and service.config
+    ]
+    if not found:
+        return False
+    chosen = _commonest([scope for _, _, scope in found])
+    for host, service, scope in found:
+        if scope == chosen:
+            if host.patroni:
+                raise ClusterError(
+                    f"{host.files.name} runs several nodes of the cluster", hint="attach it by its DSN"
+                )
+            host.patroni, host.port = service, local_config(service).port
+    return True
+
+
+def _find_plain_nodes(hosts: Sequence[SiteHost]) -> None:
+    """Mark the hosts whose server has the commonest system identifier."""
+    servers = {host: host.live.facts.server for host in hosts if not host.is_witness}
+    identifiers = [server.system_identifier for server in servers.values() if server]
+    if not identifiers:
+        raise ClusterError(
+            "none of these hosts runs a PostgreSQL server that Outlast can query",
+            hint="name the database hosts too, and add --sudo unless you log in as root",
+        )
+    chosen = _commonest(identifiers)
+    for host, server in servers.items():
+        if server and server.system_identifier == chosen:
+            host.port = server.port or host_facts(host.files)["port"]
+
+
+def _commonest(clusters: Sequence[str]) -> str:
+    (first, count), *others = Counter(clusters).most_common()
+    if others and others[0][1] == count:
+        raise ClusterError(
+            f"these hosts run several clusters: {first} and {others[0][0]}",
+            hint="name only the hosts of one cluster, or attach it by its DSN",
+        )
+    return first

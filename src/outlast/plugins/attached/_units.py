@@ -1,0 +1,109 @@
+"""The systemd services on an attached cluster's machines: which of them run, and which a boot would start."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+from collections.abc import Collection, Sequence
+
+from outlast.errors import HostError
+from outlast.hosts.attached.remote_agent import Step
+from outlast.plugins.attached.machines import Machines
+from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedSpec
+
+
+class HostUnits:
+    """Asks the agents about the units in ``hosts``. It changes nothing, and its probes raise HostError."""
+
+    def __init__(self, attached: AttachedSpec, machines: Machines) -> None:
+        self._attached, self._machines = attached, machines
+
+    def of(self, host: str) -> dict[str, str]:
+        """Return the full name of each program's unit, for those that have one."""
+        units = self._attached.host(host).units
+        return {
+            program: f"{unit.removesuffix('.service')}.service" for program, unit in units.items() if unit
+        }
+
+    def selector(self, host: str, program: str) -> str:
+        """Return the agent's name for a program's processes. A unit tells them from another instance's."""
+        unit = self.of(host).get(program)
+        return f"unit {unit}" if unit else program
+
+    def steps(self, verb: str, units: Sequence[str]) -> list[Step]:
+        """Return the step that asks systemd for something. Whether a unit then works is the cluster's affair."""
+        argv = ["systemctl", "--no-block", verb, *units]
+        return [{"run": argv, "timeout_s": self._attached.command_timeout_s}] if units else []
+
+    async def output(self, host: str, *argv: str) -> str:
+        """Return what a command prints on a host."""
+        agent, timeout_s = await self._machines.agent(host), self._attached.command_timeout_s
+        encoded = await agent.ask("output_of", timeout_s, argv=argv, timeout_s=timeout_s)
+        return base64.b64decode(encoded).decode(errors="replace")
+
+    async def show(self, host: str, properties: str, units: Collection[str]) -> list[str]:
+        """Return the words in the values of some properties of units."""
+        return (await self.output(host, "systemctl", "show", "--value", "-p", properties, *units)).split()
+
+    async def running(self, host: str) -> set[str]:
+        """Return all of a host's services that have a process."""
+        return set(await (await self._machines.agent(host)).ask("running_units"))
+
+    async def with_dependents(self, host: str, units: Collection[str]) -> list[str]:
+        """Return those of some units that run, and the running units that systemd would stop with them."""
+        running = await self.running(host)
+        found: list[str] = []
+        added = running.intersection(units)
+        while added:
+            found += sorted(added)
+            dependents = await self.show(host, "RequiredBy,BoundBy,ConsistsOf", added)
+            added = running.intersection(dependents).difference(found)
+        return found
+
+    async def not_at_boot(self, host: str, units: Sequence[str]) -> list[str]:
+        """Return the units that a boot does not start. One that is not enabled may still be wanted by another."""
+        argv = ("systemctl", "list-dependencies", "--reverse", "--all", "--plain", "--full")
+        trees = await asyncio.gather(*(self.output(host, *argv, unit) for unit in units))
+        return [
+            unit for unit, tree in zip(units, trees, strict=True) if "multi-user.target" not in tree.split()
+        ]
+
+    async def expected_after_boot(self, host: str) -> list[str]:
+        """Return the running units that must come back after a boot. PostgreSQL has health checks of its own.
+
+        A former primary may keep a program stopped that runs on no other node, and repmgrd needs its server.
+        """
+        nodes = {node.name for node in self._attached.nodes}
+        programs = await self._running_programs(host) - {"postgres", "repmgrd"}
+        if host in nodes and programs:
+            peers = nodes.difference([host], self._machines.broken)
+            programs &= set(DCS_PROGRAMS).union(*await asyncio.gather(*map(self._running_programs, peers)))
+        return sorted({self.of(host)[program] for program in programs})
+
+    async def lacks_dcs(self, host: str) -> bool:
+        """Return whether a host's member of the DCS is not known to run."""
+        try:
+            agent = await self._machines.agent(host)
+            for program in self._attached.host(host).units.keys() & DCS_PROGRAMS:
+                running = await agent.ask("processes", which=self.selector(host, program))
+                if any(state not in "Tt" for _pid, state, _parent in running):
+                    return False
+        except HostError:
+            pass
+        return True
+
+    async def absent(self) -> str:
+        """Return which services have not come back since their host booted, or ""."""
+        for host, units in list(self._machines.owed.items()):
+            try:
+                missing = sorted(set(units) - await self.running(host)) if units else []
+            except HostError as error:
+                return error.message
+            if missing:
+                return f"{host} has not started {' and '.join(missing)} since it booted"
+            self._machines.owed.pop(host, None)
+        return ""
+
+    async def _running_programs(self, host: str) -> set[str]:
+        running = await self.running(host) if self.of(host) else set()
+        return {program for program, unit in self.of(host).items() if unit in running}

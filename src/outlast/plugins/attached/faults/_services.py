@@ -1,0 +1,136 @@
+"""Faults that systemd carries out on an attached machine: the stop of one service, and a clean reboot."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, End, Injection
+from outlast.history.history import JSON, Ending
+from outlast.plugins._stack.service_faults import DRAIN_S
+from outlast.plugins.attached._refusals import program_of, shared_refusal
+from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast.systems._sealed_hosts import SHUTDOWN_S
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+_POOLERS: Final = ("pgbouncer", "pgpool")
+
+
+class UnitStop(SteppedFault):
+    """Runs ``systemctl stop``. Healing starts that unit alone; those that stopped with it return after the run."""
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Require agents."""
+        return self.machines.lacks(filters=False)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Reject a program that has no unit on a target."""
+        program = program_of(self.attached, self.name, params)
+        for target in targets:
+            if program not in (units := self.units.of(target)):
+                raise ConfigError(
+                    f"{program} has no unit on {target}", hint=f"choose one of: {', '.join(units)}"
+                )
+
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Return the steps for a unit that is running."""
+        program, units = str(program_of(self.attached, self.name, injection.params)), self.units.of(target)
+        unit = units[program]
+        stopped = await self.units.with_dependents(target, [unit])
+        if not stopped:
+            raise HostError(f"{unit} is not running on {target}")
+        for other in (other for other in units if units[other] in stopped):
+            if refusal := shared_refusal(self.attached, target, other):
+                raise HostError(f"{units[other]} requires {unit}, so {refusal.reason}")
+        action = MachineAction(target, self.units.steps("stop", [unit]), self.units.steps("start", [unit]))
+        action.before["unit"] = unit
+        action.afterwards = self.units.steps("start", stopped[1:])
+        if program in _POOLERS:  # it would wait for the workload's clients, which never leave
+            selector = self.units.selector(target, program)
+            action.steps.append({"signal": "SIGKILL", "to": selector, "after_s": DRAIN_S})
+        return action
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Stop the unit, and wait for as long as that takes."""
+        await super().act(cluster, injection)
+
+        async def unmet() -> str:
+            for action in actions_of(injection):
+                if await self.units.show(action.machine, "Job", [action.before["unit"]]):
+                    return f"{action.before['unit']} is still stopping on {action.machine}"
+            return ""
+
+        await wait_for(unmet, SHUTDOWN_S, "the service to stop")
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Check that systemd counts the unit as stopped."""
+        for action in actions_of(injection):
+            if await self._is_active(action):
+                return Effect(False, f"{action.before['unit']} is still running on {action.machine}")
+        return Effect(True, f"{injection.params['process']} on {', '.join(injection.targets)}: stopped")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Detect that the user's own script has started the unit again."""
+        action = next(action for action in actions_of(injection) if action.machine in injection.targets)
+        if await self._is_active(action):
+            return End(Ending.RECOVERED, f"{action.before['unit']} on {action.machine} was started again")
+        return None
+
+    async def _is_active(self, action: MachineAction) -> bool:
+        return await self.units.show(action.machine, "ActiveState", [action.before["unit"]]) == ["active"]
+
+
+class CleanReboot(SteppedFault):
+    """Runs ``systemctl reboot``. The machine is away for as long as that takes, and healing only waits for it."""
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Require agents, on machines that are not this one."""
+        return self.machines.lacks(filters=True)
+
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Return the one step. Nothing can undo it."""
+        await self.machines.facts(target)
+        if reason := self.machines.cannot_filter(target):
+            raise HostError(reason)
+        return MachineAction(target, [self.command(["systemctl", "--no-block", "reboot"], target)])
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Ask for the reboot. The shutdown may end the agent before it has replied."""
+        for action in actions_of(injection):
+            agent = await self.machines.agent(action.machine)
+            try:
+                await agent.ask(
+                    "do", self.attached.command_timeout_s, key=action.key, steps=action.steps, undo=[]
+                )
+            except HostError:
+                if agent.is_connected:
+                    raise
+            self.machines.in_force.add(action.key)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Check that each machine is going down. Healing then proves the reboot by the new boot ID."""
+        for action in actions_of(injection):
+            try:
+                state = await self.units.show(action.machine, "SystemState", [])
+            except HostError:
+                continue
+            if state != ["stopping"] and (action.machine, action.boot) not in self.machines.reboots:
+                return Effect(False, f"{action.machine} is not shutting down")
+        return Effect(True, f"{', '.join(injection.targets)} is rebooting")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The reboot is the fault itself, so it does not end early."""
+        return None
+
+    def reboot(self, injection: Injection) -> End | None:
+        """See ``ended``."""
+        return None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Wait until each machine has booted."""
+        for action in actions_of(injection):
+            if action.key in self.machines.in_force:
+                await self.machines.await_answer(action.machine, after_boot=action.boot)
+        await super().heal(cluster, injection)

@@ -1,0 +1,160 @@
+"""Describes the cluster of a scratch project, and records it as an attached lab."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import asdict
+from pathlib import Path
+from typing import Final
+
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.clusters.lookup import lab_folder
+from outlast.config import ClusterSpec
+from outlast.errors import ClusterError, ConfigError
+from outlast.files import write_atomic
+from outlast.plugins._stack.client_path import entry_addresses
+from outlast.plugins._stack.entry import listeners_of
+from outlast.plugins._stack.reader import describe, stack_of
+from outlast.plugins._stack.review import review_files
+from outlast.plugins._stack.section import SYSTEM, facts_of
+from outlast.plugins.attached._containers import RECORD
+from outlast.plugins.attached._containers.machines import ClusterContainer
+from outlast.plugins.attached.attachment import attach
+from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec
+from outlast.plugins.compose._scratch.joining import JoinedCluster, Login, NotJoinedError, log_in
+from outlast.plugins.compose._scratch.running_files import COMMAND_LINE, UNITS
+from outlast.plugins.compose._scratch.survey import SurveyedContainer
+from outlast.systems import credentials
+from outlast.systems.registry import system
+from outlast.systems.wait import wait_for
+
+_ENTRY_TIMEOUT_S: Final = 90.0
+
+
+def deployed_spec(
+    name: str, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
+) -> ClusterSpec:
+    """Return the cluster whose files are below ``top``. entry: the user's, or "". Raises ConfigError."""
+    document = describe([str(top)]) | {"name": name, "differences": []}
+    of_units = [
+        item.rule
+        for item in review_files([str(top)])
+        if f"{UNITS}/" in item.file and (item.line != COMMAND_LINE or item.rule.startswith("unit-"))
+    ]
+    stated = {
+        "entry": entry or _application_entry(ClusterSpec(**document), found),
+        "ignore": [*ignore, *of_units],
+    }
+    spec = ClusterSpec(**document | {"stack": document["stack"] | stated})
+    if reason := system(SYSTEM).illegal(spec):
+        raise ConfigError(reason, key="--set")
+    return spec
+
+
+def _application_entry(spec: ClusterSpec, found: JoinedCluster) -> str:
+    """Return the outermost proxy, unless the project's other containers are all given the same other one."""
+    texts = [
+        " ".join(other.environment.values()) for other in found.others if "exporter" not in other.service
+    ]
+    words = [set(re.findall(r"[\w.-]+", text)) for text in texts]
+    named = {
+        (listener.service.host.name, listener.port)
+        for listener in listeners_of(stack_of(spec))
+        if any({listener.service.host.name, str(listener.port)} <= own for own in words)
+    }
+    usual = entry_addresses(spec)
+    if len(named) != 1 or any((facts_of(spec)["names"][host], port) in usual for host, port in named):
+        return facts_of(spec)["entry"]
+    return "host={} port={}".format(*named.pop())
+
+
+async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: ClusterSpec) -> None:
+    """Record a project as a lab of the same name. Raises NotJoinedError if its entry point takes no login.
+
+    Args:
+        agent: The directory of ``ProjectControl``.
+        spec: The deployment, as it was read from this copy or from an earlier one.
+    """
+    folder, facts, superuser = lab_folder(name), facts_of(spec), found.logins[0]
+    clients, (user, password), database = await _client_login(found, spec)
+    passwords = {superuser[0]: superuser[1], user: password}
+    credentials.choose(folder, passwords)
+    passfile = credentials.generate(folder, passwords).passfile
+    record = {
+        **{key: facts[key] for key in ("manager", "dcs_ports", "failback_s", "settings")},  # type: ignore[literal-required]
+        "project": name,
+        "agent": str(agent),
+        "sync": spec.sync,
+        "dcs": [member.name for member in spec.dcs],
+        "containers": {member.host: asdict(_recorded(member, found, spec)) for member in found.members},
+    }
+    write_atomic(folder / RECORD, json.dumps(record))
+    addresses = {member.host: member.address for member in found.members}
+    attached = AttachedSpec(
+        name=name,
+        nodes=tuple(
+            AttachedNode(name=host, host=addresses[host], port=port) for host, port in found.ports.items()
+        ),
+        hosts=tuple(
+            AttachedHost(name=host, address=addresses[host], units=dict.fromkeys(programs, ""))
+            for host, programs in found.programs.items()
+        ),
+        user=superuser[0],
+        database=database,
+        connection={"passfile": str(passfile)},
+        clients=make_conninfo(clients, user=user),
+        outage_s=facts["outage_s"],
+    )
+    await attach(attached, ["load"])
+
+
+def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec) -> ClusterContainer:
+    facts, endpoints = facts_of(spec)["hosts"][member.host], member.networks.items()
+    return ClusterContainer(
+        name=member.name,
+        addresses={network: endpoint["IPAddress"] for network, endpoint in endpoints},
+        assigned=member.assigned_addresses,
+        programs=list(member.programs),
+        port=found.ports.get(member.host, 0),
+        config=facts["config"],
+        member=facts["member"],
+    )
+
+
+async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, Login, str]:
+    """Return the entry point in this copy, a login that it takes, and the database to which that leads."""
+    stack, entry = stack_of(spec), conninfo_to_dict(facts_of(spec)["entry"])
+    members = {member.host: member for member in found.members}
+    owners = {str(own.ip): members[host.name] for host in stack.hosts for own in host.addresses}
+    addresses = [address for address, _port in entry_addresses(spec)]
+    entry["host"] = ",".join(
+        owners[address].address if address in owners else address for address in addresses
+    )
+    if entry.get("sslmode") == "verify-full":
+        entry["sslmode"] = "require"  # the certificates name no address of a copy
+    stated = [member.environment.get("POSTGRES_DB") for member in found.members]
+    databases = [entry["dbname"]] if "dbname" in entry else [*filter(None, stated), "postgres", spec.database]
+    accepted: list[tuple[str, Login, str]] = []
+
+    async def refusal() -> str:
+        reasons = []
+        for database in dict.fromkeys(databases):
+            dsn = make_conninfo("", **entry | {"dbname": database})
+            try:
+                writable = make_conninfo(dsn, target_session_attrs="read-write")
+                login, (reached,) = await log_in(writable, found.logins, "SELECT current_database()")
+            except ClusterError as error:
+                reasons.append(error.message)
+            else:
+                accepted.append((dsn, login, reached))
+                return ""
+        return reasons[0]
+
+    try:
+        await wait_for(refusal, _ENTRY_TIMEOUT_S, f"a login at {facts_of(spec)['entry']}")
+    except ClusterError as error:
+        raise NotJoinedError(error.message, owners.get(addresses[0], found.members[0])) from None
+    return accepted[0]

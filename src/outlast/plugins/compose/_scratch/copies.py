@@ -1,0 +1,123 @@
+"""The running copy of a Compose project, with its cluster attached."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from glob import escape
+from pathlib import Path
+from typing import Final
+
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec
+from outlast.errors import ClusterError, UnavailableError
+from outlast.experiments.assess._place import PlaceUnusableError
+from outlast.hosts.docker._project_control import ProjectControl
+from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
+from outlast.plugins.attached._assess.health import healthy_primary
+from outlast.plugins.attached._containers.cluster import ScratchCluster
+from outlast.plugins.compose._scratch.attaching import attach_copy
+from outlast.plugins.compose._scratch.fix import ProjectFix
+from outlast.plugins.compose._scratch.joining import JoinedCluster, NotJoinedError, wait_until_joined
+from outlast.plugins.compose._scratch.project import ScratchProject
+from outlast.plugins.compose._scratch.running_files import write_versions
+from outlast.systems.wait import wait_for
+
+_RECOVERY_S: Final = 30.0
+"""How long a used copy may take to become healthy. After that, a new one is quicker."""
+
+
+class ProjectCopy:
+    """Starts and replaces the copy. Its lab has the project's name.
+
+    Attributes:
+        folder: The lab's directory. What is stored there may hold passwords, and is removed with the lab.
+        programs: Those of each host, once the first copy has started.
+    """
+
+    def __init__(self, project: ScratchProject, progress: Callable[[str], None]) -> None:
+        self.project, self._progress = project, progress
+        self.folder = lookup.lab_folder(project.name)
+        self._agent = self.folder / "agent"
+        self._control = ProjectControl(project.name, self._agent)
+        self.programs: Mapping[str, Sequence[str]] = {}
+
+    def cluster(self) -> ScratchCluster:
+        cluster = lookup.attach(self.project.name, lookup.LOOK)
+        assert isinstance(cluster, ScratchCluster)
+        return cluster
+
+    async def start(self, top: Path, files: Mapping[Path, bytes]) -> JoinedCluster:
+        """Start a fresh copy with some of the user's files replaced, and write its own files below ``top``."""
+        await self.project.start(files)
+        self._agent.mkdir(exist_ok=True)
+        await self._control.start_agent()
+        found = await wait_until_joined(self.project.name, self._control, top, self.programs, self._progress)
+        if not self.programs:
+            await write_versions(self._control, found.members, top)
+        self.programs = found.programs
+        for member in found.members:  # so that its restart policy brings it back at the same address
+            await self._control.take_lower_addresses(member.assigned_addresses)
+        return found
+
+    async def attach(self, found: JoinedCluster, spec: ClusterSpec) -> None:
+        """Record the lab. Raises ClusterError."""
+        try:
+            await attach_copy(self.project.name, self._agent, found, spec)
+        except NotJoinedError as error:
+            raise await error.with_log(self._control) from None
+
+    async def first_primary(self, found: JoinedCluster) -> str:
+        """Wait until every node of a fresh copy has joined, and return the primary. Raises ClusterError."""
+        try:
+            return await healthy_primary(self.cluster(), self._progress)
+        except PlaceUnusableError as error:
+            ill = {node.name for node in (await self.cluster().view()).nodes if not node.healthy}
+            culprit = next((member for member in found.members if member.host in ill), found.members[0])
+            raise await NotJoinedError(error.message, culprit).with_log(self._control) from None
+
+    async def recovered_primary(self) -> str | None:
+        """Return the primary of a used copy, or None if that has been damaged."""
+        cluster = self.cluster()
+        try:
+            primary = await healthy_primary(cluster, self._progress, _RECOVERY_S)
+        except PlaceUnusableError:
+            return None
+        for host, programs in self.programs.items():
+            for program in programs:
+                if not await cluster.containers.processes(host, program):
+                    return None
+        return primary
+
+    async def restart(self, spec: ClusterSpec, fix: ProjectFix) -> str:
+        """Replace the copy with one that has a fix, and return its primary. Raises ClusterError or UnavailableError."""
+        top = self.folder / "current"
+        found = await self.start(top, fix.files)
+        if file := fix.lacking_in(top):
+            raise UnavailableError(f"the patch did not change {file} as intended")
+        await self.attach(found, spec)
+        if fix.edits_live:
+            options = ["--force", *edit_config_options(fix.dynamic)]
+            status, output = await self.cluster().patronictl(found.members[0].host, "edit-config", *options)
+            if status:
+                raise UnavailableError(f"patronictl edit-config failed: {output}")
+        if fix.dynamic:
+            await self._require_dynamic(found, fix, self.cluster().model.outage_s)
+        return await self.first_primary(found)
+
+    async def _require_dynamic(self, found: JoinedCluster, fix: ProjectFix, timeout_s: float) -> None:
+        """Wait until each node's Patroni has saved the new dynamic settings."""
+
+        async def outdated() -> str:
+            for node in (member for member in found.members if member.host in found.ports):
+                saved = f"{escape(node.programs['postgres'].directory)}/patroni.dynamic.json"
+                text = "".join((await self._control.read(node.name, saved)).values())
+                values = changed_keys({}, json.loads(text or "{}"))
+                if any(values.get(key) != value for key, value in fix.dynamic.items()):
+                    return f"{node.host} has other settings"
+            return ""
+
+        try:
+            await wait_for(outdated, timeout_s, "the fix to take effect")
+        except ClusterError as error:
+            raise UnavailableError(error.message) from None

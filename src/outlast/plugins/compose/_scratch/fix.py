@@ -1,0 +1,152 @@
+"""Turns a fix of the containers' files into a patch of the project's files, and into settings for the rest."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from outlast._secrets import redacted_command
+from outlast.config import ClusterSpec
+from outlast.config.importers.base import Source
+from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.formats.yaml import read_yaml
+from outlast.plugins._deployment.formats.yaml_editing import with_values
+from outlast.plugins._deployment.hosts import LIVE_SETTINGS
+from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._stack.patches import patched, relative_name
+from outlast.plugins._stack.reader import stack_of
+from outlast.plugins._stack.section import facts_of
+from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
+from outlast.plugins.compose._scratch.running_files import UNITS
+from outlast.plugins.compose._scratch.survey import SurveyedContainer
+from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
+from outlast.plugins.compose.importer.long_form import as_mapping
+from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast.plugins.postgres.editing.editor import NotEditableError
+
+_REDEPLOY: Final = (
+    "(untested) Check that the data is on volumes. Then rebuild and recreate each changed container, standbys first: "
+    "docker compose up -d --build --no-deps SERVICE"
+)
+
+
+@dataclass(slots=True)
+class ProjectFix:
+    """A fix in the terms of the user's project.
+
+    Attributes:
+        files: The new content of some of its files.
+        diffs: The same as a patch.
+        expected: The lines that those must bring into the containers' files, by ``HOST/PATH``.
+        untraced: The new lines that have no source in the project, likewise.
+        dynamic: The changes of Patroni's dynamic configuration.
+        edits_live: Whether the patch lacks some of those, so that patronictl must make them.
+        obstacle: Why no copy can be given this fix, or "".
+    """
+
+    files: dict[Path, bytes] = field(default_factory=dict)
+    diffs: list[ConfigChange] = field(default_factory=list)
+    expected: dict[str, list[str]] = field(default_factory=dict)
+    untraced: dict[str, list[str]] = field(default_factory=dict)
+    dynamic: Mapping[tuple[str, ...], object] = field(default_factory=dict)
+    edits_live: bool = False
+    obstacle: str = ""
+
+    def changes(self) -> tuple[ConfigChange, ...]:
+        """Return the patch, and the steps."""
+        steps = [_REDEPLOY] if self.diffs else []
+        for file, lines in self.untraced.items():
+            steps.append(
+                f"(untested) Have the container's file {file.replace('/', ':/', 1)} say: {'; '.join(lines)}"
+            )
+        if self.dynamic:
+            command = redacted_command(
+                ["patronictl", "edit-config", "--force", *edit_config_options(self.dynamic)]
+            )
+            reason = (
+                "This was not traced to your files"
+                if self.edits_live
+                else "A running cluster ignores bootstrap"
+            )
+            steps.append(f"{reason}, so run this in a node's container: {command}")
+        return (*self.diffs, ConfigChange("", "", tuple(steps)))
+
+    def lacking_in(self, top: Path) -> str:
+        """Return which file of a copy that was built with the patch does not show it, or ""."""
+        for file, lines in self.expected.items():
+            text = (top / file).read_text(errors="replace") if (top / file).exists() else ""
+            if not set(map(_words, lines)) <= set(map(_words, text.splitlines())):
+                return file.replace("/", ":/", 1)
+        return ""
+
+
+def project_fix(
+    spec: ClusterSpec, fixed: ClusterSpec, sources: ProjectSources, members: Sequence[SurveyedContainer]
+) -> ProjectFix:
+    """Return the difference between a deployment and its fixed form. Raises ConfigError."""
+    top, patch = Path(facts_of(spec)["files"][0]), facts_of(fixed)["patch"]
+    containers, contents = {member.host: member for member in members}, patched(patch)
+    old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
+    fix, edits, restarted = ProjectFix(dynamic=changed_keys(old, new)), LineEdits(), set[str]()
+    for path, diff in patch.items():
+        file, text = (
+            str(Path(path).relative_to(top)),
+            (contents.content(path) or b"").decode(errors="replace"),
+        )
+        container, added = (
+            containers.get(file.partition("/")[0]),
+            re.findall(r"(?m)^\+(?!\+\+ )\s*(.+)", diff),
+        )
+        if container and f"{UNITS}/" in file and file.endswith(".conf"):
+            restarted.add(container.service)
+        elif container and (traced := sources.trace(Path(path), text, container.environment)):
+            edits |= traced
+            fix.expected[file] = added
+        elif file == LIVE_SETTINGS or (fix.dynamic and _differs_only_in_bootstrap(Path(path), text)):
+            fix.edits_live = True
+        else:
+            fix.untraced[file] = added
+    try:
+        for source, text in _with_restarts(sources, sources.edited(edits), restarted).items():
+            diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text
+            fix.files[source] = text.encode()
+            fix.diffs.append(ConfigChange(relative_name(str(source)), diff))
+    except NotEditableError:  # a line holds a secret, or the YAML cannot be edited in place
+        return ProjectFix(
+            untraced=fix.untraced | fix.expected, obstacle="Outlast cannot edit your files for it"
+        )
+    if fixed.watchdog and not spec.watchdog:
+        fix.obstacle = "a scratch copy has no watchdog device"
+    elif fix.untraced:
+        fix.obstacle = f"{min(fix.untraced).replace('/', ':/', 1)} was not traced to your files"
+    elif fix.edits_live and any("parameters" in key for key in fix.dynamic):
+        fix.obstacle = "it was not traced to your files, and may need a restart of PostgreSQL"
+    return fix
+
+
+def _with_restarts(sources: ProjectSources, texts: dict[Path, str], services: set[str]) -> dict[Path, str]:
+    """Give some services a restart policy, in the last Compose file that has each."""
+    for service in sorted(services):
+        for file in reversed(sources.compose_files):
+            text = texts.get(file) or "".join(sources.lines[file])
+            if service in as_mapping(Source(str(file), text).yaml().data.get("services")):
+                texts[file] = with_values(text, {("services", service, "restart"): "unless-stopped"})
+                break
+        else:
+            raise NotEditableError
+    return texts
+
+
+def _differs_only_in_bootstrap(path: Path, text: str) -> bool:
+    if path.suffix not in (".yml", ".yaml"):
+        return False
+    old, new = (read_yaml(Source(str(path), version), "patroni").data for version in (path.read_text(), text))
+    return all(key[:2] == ("bootstrap", "dcs") for key in changed_keys(old, new))
+
+
+def _words(line: str) -> tuple[str, ...]:
+    """An entrypoint may quote or indent a setting differently."""
+    return tuple(re.findall(r"\w+", line))

@@ -1,0 +1,192 @@
+"""Turns a resolved Compose model into that of a copy which shares nothing with the user's own project."""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from typing import Final
+
+from outlast.hosts.docker._scratch import bridge_prefix
+from outlast.hosts.docker.compose import PROJECT
+from outlast.plugins.compose._scratch.isolation_keys import ComposeModel, refused_keys
+from outlast.plugins.compose._scratch.project_files import FileCopy, uncopyable_reason
+
+_HARMLESS_DEVICES: Final = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom")
+_BRIDGE_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")
+
+
+class IsolatedModel:
+    """The model of a scratch copy.
+
+    Args:
+        resolved: The user's model, which is not modified.
+        name: The copy's project name.
+        files: Receives the paths that the copy mounts.
+        moved: The networks whose fixed subnets are in use.
+
+    Attributes:
+        model: It must not be started if there are refusals.
+        refusals: "KEY: REASON" for everything that cannot be isolated.
+        changes: For each kind of key, and what the copy does instead, the names of the services or other parts.
+    """
+
+    def __init__(
+        self,
+        resolved: ComposeModel,
+        name: str,
+        files: FileCopy,
+        *,
+        allow_network: bool = False,
+        moved: Collection[str] = (),
+    ) -> None:
+        self._name, self._files, self._resolved = name, files, resolved
+        self.refusals = list(refused_keys(resolved, allow_network=allow_network))
+        self.changes: dict[tuple[str, str], list[str]] = {}
+        self.model = _without_extensions(copy.deepcopy(resolved)) | {"name": name}
+        self._built = dict(self._built_images())
+        for key, service in self.model["services"].items():
+            self._isolate_image(key, service)
+            self._isolate_names(key, service)
+            self._isolate_outputs(key, service)
+            self._isolate_mounts(key, service)
+        for key, network in self.model.get("networks", {}).items():
+            self._isolate_network(key, network, allow_network=allow_network)
+        for key in moved:
+            self._move_network(key)
+        for key, volume in self.model.get("volumes", {}).items():
+            self.model["volumes"][key] = self._isolated_volume(key, volume)
+        for section in ("secrets", "configs"):
+            for key, entry in self.model.get(section, {}).items():
+                entry["name"] = f"{name}_{key}"
+                if "file" in entry:
+                    entry["file"] = self._copied(f"{section}.{key}.file", entry["file"])
+
+    def _note(self, key: str, instead: str, name: str) -> None:
+        names = self.changes.setdefault((key, instead), [])
+        if name not in names:
+            names.append(name)
+
+    def _built_images(self) -> Iterator[tuple[str, str]]:
+        """Yield each tag that the user's project builds, with the copy's tag for it."""
+        for key, service in self._resolved["services"].items():
+            if build := service.get("build"):
+                for tag in (service.get("image", f"{self._resolved['name']}-{key}"), *build.get("tags", ())):
+                    yield _short_tag(tag), self._tag(key)
+
+    def _tag(self, service: str) -> str:
+        return f"{self._name}:{service}"
+
+    def _isolate_image(self, key: str, service: ComposeModel) -> None:
+        if service.get("pull_policy", "missing") not in ("missing", "if_not_present", "never", "build"):
+            self._note("pull_policy", "pulls only a missing image, so that your tags do not move", key)
+        service["pull_policy"] = "never"
+        service.pop("pull_refresh_after", None)
+        if "build" in service:
+            build = service["build"] = _without_extensions(service["build"])
+            for option in ("tags", "cache_to", "pull"):
+                if build.pop(option, None):
+                    self._note(f"build.{option}", "leaves it out, so that your tags and caches stay", key)
+            build["labels"] = build.get("labels", {}) | {PROJECT: self._name}
+        own = self._tag(key) if "build" in service else self._built.get(_short_tag(service["image"]))
+        if own:
+            service["image"] = own
+            self._note("image", "builds it under a tag of its own", key)
+
+    def _isolate_names(self, key: str, service: ComposeModel) -> None:
+        """Keep the name of the user's container as an alias, because the configuration may dial it."""
+        service.pop("profiles", None)  # Compose has already left out the inactive services
+        if service.get("scale", service.get("deploy", {}).get("replicas", 1)) > 1:
+            self._note("replicas", "resolves the service's name, but not those of your containers", key)
+            return
+        if "container_name" in service:
+            self._note("container_name", "keeps it only as a network alias", key)
+        alias = service.pop("container_name", f"{self._resolved['name']}-{key}-1")
+        for network, stated in service.get("networks", {}).items():
+            endpoint = service["networks"][network] = stated or {}
+            endpoint["aliases"] = list(dict.fromkeys((*endpoint.get("aliases", ()), alias)))
+
+    def _isolate_outputs(self, key: str, service: ComposeModel) -> None:
+        if ports := service.pop("ports", None):
+            exposed = (f"{port['target']}/{port.get('protocol', 'tcp')}" for port in ports)
+            service["expose"] = list(dict.fromkeys((*service.get("expose", ()), *exposed)))
+            self._note("ports", "publishes none; the clients dial the containers", key)
+        for option in ("labels", "label_file", "annotations"):
+            if service.pop(option, None):
+                self._note(option, "leaves them out, so that your proxies and agents ignore the copy", key)
+        if service.get("logging", {}).get("driver", "json-file") != "json-file":
+            self._note("logging", "keeps the logs on this machine", key)
+        service["logging"] = {"driver": "json-file"}  # the daemon's default may also ship them
+        service.pop("develop", None)
+
+    def _isolate_mounts(self, key: str, service: ComposeModel) -> None:
+        for mount in service.get("volumes", ()):
+            if mount["type"] == "bind" and mount["source"] not in _HARMLESS_DEVICES:
+                mount["source"] = self._copied(f"services.{key}.volumes", mount["source"])
+                mount.get("bind", {}).pop("propagation", None)
+                self._note("bind mounts", "mounts copies of your files", key)
+
+    def _copied(self, key: str, source: str) -> str:
+        path = path_of(source)
+        if reason := uncopyable_reason(path):
+            self.refusals.append(f"{key}: {path} {reason}")
+            return source
+        return text_of(self._files.add(path))
+
+    def _isolate_network(self, key: str, network: ComposeModel, *, allow_network: bool) -> None:
+        network["name"] = f"{self._name}_{key}"
+        network.pop("labels", None)
+        options = network.get("driver_opts", {})
+        for option in set(options).difference(_BRIDGE_OPTIONS):
+            del options[option]
+            self._note("driver_opts", "uses a plain bridge", key)
+        number = list(self.model["networks"]).index(key)
+        network["driver_opts"] = options | {
+            "com.docker.network.bridge.name": f"{bridge_prefix(self._name)}{number}"
+        }
+        if not allow_network and not network.get("internal"):
+            network["internal"] = True
+            self._note("the route out", "has none without --allow-network, not even to extra_hosts", key)
+
+    def _move_network(self, key: str) -> None:
+        self.model["networks"][key]["ipam"] = {}
+        self.model["networks"][key].pop("enable_ipv6", None)
+        for service in self.model["services"].values():
+            for option in ("ipv4_address", "ipv6_address"):
+                (service.get("networks", {}).get(key) or {}).pop(option, None)
+        self._note("the fixed addresses", "lets Docker choose others, because yours are in use", key)
+
+    def _isolated_volume(self, key: str, volume: ComposeModel) -> ComposeModel:
+        own: ComposeModel = {"name": f"{self._name}_{key}"}
+        options = volume.get("driver_opts", {})
+        is_local = volume.get("driver", "local") == "local" and not volume.get("external")
+        if is_local and {"bind", "rbind"} & set(options.get("o", "").split(",")):
+            device = self._copied(f"volumes.{key}.driver_opts", options.get("device", "/"))
+            self._note("volumes", "binds a copy of your directory", key)
+            return own | {"driver_opts": options | {"device": device}}
+        if is_local and options.get("type") == "tmpfs":
+            own["driver_opts"] = options
+        elif options or not is_local:
+            self._note("external storage", "uses a local volume", key)
+        self._note("volumes", "starts with empty ones, without the settings stored in yours", key)
+        return own
+
+
+def path_of(text: str) -> Path:
+    """Return a path of a resolved model, in which Compose has doubled each dollar sign."""
+    return Path(text.replace("$$", "$"))
+
+
+def text_of(path: Path) -> str:
+    """Return a path as a model must state it."""
+    return str(path).replace("$", "$$")
+
+
+def _short_tag(image: str) -> str:
+    return re.sub(r"^((index\.)?docker\.io/)?(library/)?|:latest$", "", image)
+
+
+def _without_extensions(mapping: ComposeModel) -> ComposeModel:
+    """Drop the ``x-`` keys, of which ``x-bake`` can tag and push images."""
+    return {key: value for key, value in mapping.items() if not key.startswith("x-")}

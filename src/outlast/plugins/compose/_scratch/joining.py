@@ -1,0 +1,241 @@
+"""Waits until a scratch project's containers have formed a cluster, and finds the logins to it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import shutil
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from glob import escape
+from pathlib import Path
+from typing import Any, Final
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from outlast._secrets import redacted_log
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, HostError, UnavailableError
+from outlast.hosts.docker._project_control import ProjectControl
+from outlast.plugins._deployment.services import with_units
+from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.entry import pooler_passwords
+from outlast.plugins._stack.facts import logins
+from outlast.plugins.compose._scratch.running_files import list_hosts, write_hosts, write_live_settings
+from outlast.plugins.compose._scratch.survey import SurveyedContainer, survey
+from outlast.plugins.postgres.servers._any_encoding import open_connection
+from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
+from outlast.plugins.postgres.servers.views import IS_STANDBY, SYSTEM_ID, fetch_within
+from outlast.timeout_scaling import scaled, scaled_deadline_ns
+
+_JOIN_TIMEOUT_S: Final = 300.0
+_SETTLED_S: Final = 8.0
+"""How long the same programs must run. An entrypoint may start the manager some time after the server."""
+_DOUBT_S: Final = 45.0
+"""The same, while a container that resembles the cluster's runs none of its programs."""
+_LOG_LINES: Final = 12
+_PASSWORD: Final = re.compile(r"(\w*?)PASS(?:WORD)?(_SUPERUSER)?")
+_IDENTITY: Final = f"SELECT ({SYSTEM_ID}), ({IS_STANDBY}) WHERE current_setting('is_superuser')::bool"
+
+Login = tuple[str, str]
+"""A user and a password."""
+
+
+class NotJoinedError(ClusterError):
+    """The cluster is not complete. culprit: the container whose log should explain that."""
+
+    def __init__(self, message: str, culprit: SurveyedContainer) -> None:
+        super().__init__(message)
+        self.culprit = culprit
+
+    async def with_log(self, control: ProjectControl) -> ClusterError:
+        """Return the error to report."""
+        secrets = [password for _, password in _environment_logins([self.culprit]) if password]
+        log = b""
+        with contextlib.suppress(HostError):  # its logging driver keeps none
+            log = await control.docker(self.culprit.name, "logs", tail=_LOG_LINES)
+        lines = [redacted_log(line[:300], secrets) for line in log.decode(errors="replace").splitlines()]
+        quoted = (
+            "\n  ".join([f"The log of {self.culprit.host} ends with:", *lines])
+            if lines
+            else "Its log is empty."
+        )
+        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}")
+
+
+@dataclass(frozen=True, slots=True)
+class JoinedCluster:
+    """The cluster in a project.
+
+    Attributes:
+        members: Its containers, the primary's first.
+        ports: That of each node's server, by host.
+        logins: Those that the containers reveal. The first is a superuser's.
+        others: The remaining containers.
+    """
+
+    members: list[SurveyedContainer]
+    ports: dict[str, int]
+    logins: list[Login] = field(repr=False)
+    others: list[SurveyedContainer]
+
+    @property
+    def programs(self) -> dict[str, list[str]]:
+        """The programs of each host."""
+        return {member.host: list(member.programs) for member in self.members}
+
+
+async def wait_until_joined(
+    project: str,
+    control: ProjectControl,
+    top: Path,
+    expected: Mapping[str, Sequence[str]],
+    progress: Callable[[str], None],
+) -> JoinedCluster:
+    """Return the cluster, and write its files below ``top``. Raises ClusterError or UnavailableError.
+
+    Args:
+        expected: The programs of each host in an earlier copy of the project, or {}.
+    """
+    deadline, settled, reported = scaled_deadline_ns(_JOIN_TIMEOUT_S), 0, set[str]()
+    last: Mapping[str, Sequence[str]] | None = None
+    while True:
+        try:
+            containers = await survey(project, control)
+            _require_programs(containers, expected)
+            found = await _joined(containers, control, top)
+        except NotJoinedError as error:
+            if error.culprit.has_failed or now_ns() > deadline:
+                raise await error.with_log(control) from None
+            last = None
+            if error.message not in reported:
+                reported.add(error.message)
+                progress(f"waiting: {error.message}")
+        else:
+            if last != found.programs:
+                is_doubtful = any(other.resembles(found.members) for other in found.others)
+                last, settled = found.programs, scaled_deadline_ns(_DOUBT_S if is_doubtful else _SETTLED_S)
+            if expected or now_ns() > min(settled, deadline):
+                return found
+        await asyncio.sleep(2)
+
+
+def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping[str, Sequence[str]]) -> None:
+    """Raise NotJoinedError while a container is still to start a program."""
+    members = [container for container in containers if container.programs]
+    if all(container.state == "done" for container in containers):
+        raise UnavailableError("no container of the project keeps running")
+    for container in sorted(containers, key=lambda container: not container.has_failed):
+        programs, wanted = container.programs, list(expected.get(container.host, ()))
+        if programs:
+            _require_support(container)
+        is_twin = container.is_twin_of(members)
+        if container.state != "running" and (wanted or is_twin or container.resembles(members)):
+            raise NotJoinedError(f"the container of {container.host} is {container.state}", container)
+        wanted += ["postgres"] if programs.keys() & {"patroni", "repmgrd"} else []
+        if lacking := [program for program in wanted if program not in programs]:
+            raise NotJoinedError(f"{container.host} has not started {lacking[0]}", container)
+        if not programs and is_twin:
+            raise NotJoinedError(f"{container.host} is still in its entrypoint", container)
+    if not any("postgres" in member.programs for member in members):
+        waiting = [container for container in containers if container.state != "done"]
+        culprit = min(waiting, key=lambda container: (not container.has_failed, bool(container.programs)))
+        raise NotJoinedError("no container runs PostgreSQL", culprit)
+
+
+def _require_support(member: SurveyedContainer) -> None:
+    """Raise UnavailableError for a container that cannot be tested."""
+    if "pg_autoctl" in member.programs:
+        raise UnavailableError(
+            "--compose does not support pg_auto_failover",
+            hint="run outlast assess on the Compose file without --compose, to test a translation",
+        )
+    if member.details["HostConfig"]["NetworkMode"].startswith(("container:", "none")):
+        raise UnavailableError(f"{member.host} has no address of its own, so it cannot fail on its own")
+    if any(endpoint["GlobalIPv6Address"] for endpoint in member.networks.values()):
+        raise UnavailableError(
+            f"{member.host} has an IPv6 address, and Outlast can cut only IPv4 between containers",
+            hint="set enable_ipv6: false in an override file",
+        )
+
+
+async def _joined(
+    containers: Sequence[SurveyedContainer], control: ProjectControl, top: Path
+) -> JoinedCluster:
+    """Return the largest group of servers with one system identifier, and the programs around it."""
+    members = [container for container in containers if container.programs]
+    await write_hosts(control, members, top)
+    stack = with_units(read_directory(str(top)))
+    stated = [*logins(stack).values(), *_environment_logins(containers), *pooler_passwords(stack).items()]
+    known = list(dict.fromkeys(sorted(stated, key=lambda login: not login[1])))
+    groups: dict[str, list[tuple[bool, SurveyedContainer, int, Login]]] = {}
+    for server in (member for member in members if "postgres" in member.programs):
+        port = await _port(server, control)
+        try:
+            login, (system_id, is_standby) = await log_in(
+                f"host={server.address} port={port}", known, _IDENTITY
+            )
+        except ClusterError as error:
+            raise NotJoinedError(
+                f"cannot log in to {server.host} as a superuser: {error.message}", server
+            ) from None
+        groups.setdefault(system_id, []).append((is_standby, server, port, login))
+    nodes = sorted(max(groups.values(), key=len), key=lambda node: node[0])
+    ports = {server.host: port for _, server, port, _ in nodes}
+    (is_standby, primary, _, superuser), *standbys = nodes
+    if is_standby or not all(node[0] for node in standbys):
+        raise NotJoinedError(
+            "several nodes are primaries" if not is_standby else "no node is the primary", primary
+        )
+    strangers = [member for member in members if "postgres" in member.programs and member.host not in ports]
+    if managed := [server for server in strangers if "patroni" in server.programs]:
+        raise UnavailableError(f"{primary.host} and {managed[0].host} belong to different clusters")
+    members = [member for member in members if member not in strangers or len(member.programs) > 1]
+    members.sort(key=lambda member: (member is not primary, member.host not in ports))
+    others = [container for container in containers if container not in members]
+    for other in others:
+        shutil.rmtree(top / other.host, ignore_errors=True)
+    list_hosts(members, top)
+    await write_live_settings(control, primary, top)
+    return JoinedCluster(members, ports, list(dict.fromkeys((superuser, *known))), others)
+
+
+async def _port(server: SurveyedContainer, control: ProjectControl) -> int:
+    """Return the port in a server's postmaster.pid."""
+    lock_file = f"{escape(server.programs['postgres'].directory)}/postmaster.pid"
+    lines = "".join((await control.read(server.name, lock_file)).values()).splitlines()
+    if len(lines) < 4 or not lines[3].isdecimal() or not server.address:
+        raise NotJoinedError(f"PostgreSQL on {server.host} is not listening", server)
+    return int(lines[3])
+
+
+def _environment_logins(containers: Sequence[SurveyedContainer]) -> Iterator[Login]:
+    """Yield each password in the containers' variables, with the user that a variable of the same prefix names."""
+    for variables in (container.environment for container in containers):
+        for name, password in variables.items():
+            if match := _PASSWORD.fullmatch(name):
+                users = (variables.get(f"{match[1]}{word}{match[2] or ''}") for word in ("USER", "USERNAME"))
+                yield next(filter(None, users), "postgres"), password
+
+
+async def log_in(dsn: str, known: Sequence[Login], query: str) -> tuple[Login, tuple[Any, ...]]:
+    """Return the first login for which a query has a row, and that row. Raises ClusterError with the first reason."""
+    reasons = []
+    for user, password in known:
+        try:
+            async with await open_connection(
+                make_conninfo(dsn if "dbname=" in dsn else f"{dsn} dbname=postgres", user=user),
+                password=password,
+                passfile="/nonexistent",
+                connect_timeout=int(scaled(CONNECT_TIMEOUT_S)),
+                autocommit=True,
+                prepare_threshold=None,
+            ) as connection:
+                for row in await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S)):
+                    return (user, password), row
+            reasons.append(f"{user} is not a superuser")
+        except (psycopg.Error, OSError) as error:
+            reasons.append(one_line(error).rpartition("failed: ")[2])
+    raise ClusterError(reasons[0])

@@ -1,0 +1,180 @@
+"""Assesses a scratch copy of a Compose project."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history.assessment import Assessment, ConfigChange
+from outlast.plugins._stack.fixes import with_fix
+from outlast.plugins._stack.patches import relative_name
+from outlast.plugins._stack.section import facts_of
+from outlast.plugins._stack.subject import AssessedCluster
+from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
+from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.spec import as_name
+from outlast.plugins.compose._scratch.attaching import deployed_spec
+from outlast.plugins.compose._scratch.copies import ProjectCopy
+from outlast.plugins.compose._scratch.fix import ProjectFix, project_fix
+from outlast.plugins.compose._scratch.joining import JoinedCluster
+from outlast.plugins.compose._scratch.project import ScratchProject
+from outlast.plugins.compose._scratch.tracing import ProjectSources
+from outlast.systems.assessment import FailureMode
+
+_ENTRY: Final = "stack.entry="
+_RECOVERY_S: Final = 90.0
+_STARTED_BY_HAND: Final = (
+    "after a power failure or a stop, Outlast starts the container again, whatever its policy"
+)
+
+
+@contextlib.asynccontextmanager
+async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIterator[AttachedPlace]:
+    """Start a copy of a project, and remove it after a with block. Raises OutlastError."""
+    if others := [setting for setting in request.settings if not setting.startswith(_ENTRY)]:
+        raise ConfigError(
+            f"{others[0].partition('=')[0]} cannot be set with --compose; edit your files", key="--set"
+        )
+    entry = request.settings[-1].removeprefix(_ENTRY) if request.settings else ""
+    project = ScratchProject.plan(files, allow_network=request.allow_network)
+    copy, sources = ProjectCopy(project, request.progress), ProjectSources(files)
+    try:
+        request.progress(f"starting a copy of the project as {project.name}")
+        top = copy.folder / "containers"
+        found = await copy.start(top, {})
+        spec = deployed_spec(as_name(files[0].resolve().parent.name), found, top, entry, request.ignore)
+        spec = replace(
+            spec, differences=project.differences, accept_differences=request.accept_differences
+        )
+        await copy.attach(found, spec)
+        await copy.first_primary(found)
+        request.progress(f"clients connect to {facts_of(spec)['entry']} (see --set {_ENTRY}...)")
+        yield _ScratchPlace(copy, found, spec, sources, request)
+    finally:
+        await project.remove()
+
+
+class _ScratchPlace(AttachedPlace):
+    """Runs each failure on the copy, and replaces that when it is damaged or a fix is to be tried."""
+
+    title = "on a scratch copy of your Compose project"
+    tries_fixes = True
+
+    def __init__(
+        self,
+        copy: ProjectCopy,
+        found: JoinedCluster,
+        spec: ClusterSpec,
+        sources: ProjectSources,
+        request: PlaceRequest,
+    ) -> None:
+        left_alone = [other.host for other in found.others if other.state != "done"]
+        warning = f"no failure tests {', '.join(left_alone)}, and the workload does not pass through them"
+        names = tuple(relative_name(str(file)) for file in sources.compose_files)
+        subject = AssessedCluster(spec, (warning,) if left_alone else (), names, self._changes)
+        super().__init__(copy.project.name, subject, {}, request)
+        self._copy, self._members, self._sources = copy, found.members, sources
+        self._top = f"{facts_of(spec)['files'][0]}/"
+        self._fixes: dict[str, ProjectFix] = {}
+        self._running: ClusterSpec | None = spec
+        """What the copy was started with, or None if a failure may have damaged it."""
+        self._primary = spec.primary().name
+
+    def _fix(self, fixed: ClusterSpec) -> ProjectFix:
+        if (key := repr(facts_of(fixed)["patch"])) not in self._fixes:
+            self._fixes[key] = project_fix(self.subject.spec, fixed, self._sources, self._members)
+        return self._fixes[key]
+
+    def _changes(self, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+        try:
+            return self._fix(with_fix(self.subject.spec, settings)).changes()
+        except (ConfigError, UnavailableError):  # the report shows the settings themselves
+            return ()
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Return the list. Raises UnavailableError for a fix that no copy can be given."""
+        if obstacle := self._fix(spec).obstacle:
+            raise UnavailableError(obstacle)
+        return [_on_containers(failure) for failure in super().failures(spec)]
+
+    def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
+        """Exclude what cannot be done to containers from outside."""
+        hosts = self._copy.programs
+        for entry in failure.drill.timeline:
+            stopped = hosts[self.subject.spec.dcs[0].name] if entry.fault == "dcs_kill" else []
+            if entry.fault == "service_stop":
+                stopped = max((own for own in hosts.values() if entry.params["process"] in own), key=len)
+            if len(stopped) > 1:
+                reason = f"{' and '.join(stopped)} share a container, so none can be stopped alone"
+            elif entry.action and facts_of(self.subject.spec)["manager"] != "patroni":
+                reason = "in containers, Outlast can switch over only with patronictl"
+            elif entry.fault and entry.fault not in CONTAINER_FAULTS:
+                reason = "it cannot be done to a container from outside"
+            else:
+                continue
+            return ExcludedFailure(failure, reason, shortens_list=False)
+        return None
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Run a drill on a healthy copy that has the run's fix."""
+        manager = facts_of(run.spec)["manager"]
+        is_same = (
+            self._running is not None and facts_of(self._running)["patch"] == facts_of(run.spec)["patch"]
+        )
+        primary = await self._copy.recovered_primary() if is_same else None
+        # Only Patroni's nodes are known to be interchangeable after a failover.
+        if primary is None or (manager != "patroni" and primary != self._primary):
+            primary = await self._replace(run)
+        self._primary, self._running = primary, None
+        end = await super().run(run)
+        # Pgpool-II may have detached a node, which the servers do not show.
+        if end.document.get("verdict") == "pass" and not any(
+            "pgpool" in own for own in self._copy.programs.values()
+        ):
+            self._running = run.spec
+        return end
+
+    async def _replace(self, run: PlacedRun) -> str:
+        self.request.progress(f"starting a fresh copy{' with the fix' if run.settings else ''}")
+        self._running, fix = None, self._fix(run.spec)
+        try:
+            return await self._copy.restart(run.spec, fix)
+        except (ClusterError, ConfigError, HostError, UnavailableError) as error:
+            if not run.settings:
+                raise PlaceUnusableError(error.message, hint=error.hint) from error
+            raise UnavailableError(f"a copy with the fix failed: {error.message}") from error
+
+    async def usable_primary(self) -> str:
+        """Return the primary that ``run`` has found."""
+        return self._primary
+
+    def completed(self, assessment: Assessment) -> Assessment:
+        """Name each reviewed file by its container and its path there."""
+
+        def named(text: str) -> str:
+            copied = "|".join(map(re.escape, (self._top, f"{relative_name(self._top)}/")))
+            return re.sub(
+                rf"(?:{copied})(?:([\w-]+)(?=/))?", lambda match: f"{match[1]}:" if match[1] else "", text
+            )
+
+        review = tuple(
+            replace(item, file=named(item.file), summary=named(item.summary)) for item in assessment.review
+        )
+        return replace(assessment, review=review)
+
+
+def _on_containers(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:
+    if isinstance(failure, ExcludedFailure):
+        return failure
+    boots = any(entry.fault in ("host_power_off", "host_shutdown") for entry in failure.drill.timeline)
+    drill = replace(failure.drill, recovery_s=_RECOVERY_S)
+    return replace(failure, drill=drill, assumes=_STARTED_BY_HAND if boots else "")

@@ -1,0 +1,227 @@
+"""A scratch copy of the user's Compose project, which runs beside the real one without touching it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from operator import methodcaller
+from pathlib import Path
+from types import MappingProxyType
+from typing import Final
+
+from outlast.clusters.lookup import lab_folder
+from outlast.clusters.removal import take_down
+from outlast.errors import ConfigError
+from outlast.history._lab_differences import LabDifference
+from outlast.hosts.attached.lab import AttachedLab
+from outlast.hosts.docker import _scratch
+from outlast.hosts.docker.compose import START_TIMEOUT_S
+from outlast.hosts.docker.daemon import MissingError, ask
+from outlast.plugins.compose._scratch.isolation import IsolatedModel, path_of, text_of
+from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
+from outlast.plugins.compose._scratch.isolation_subnets import place_subnets, subnets_in_use
+from outlast.plugins.compose._scratch.project_commands import require_docker, resolve, run_compose
+from outlast.plugins.compose._scratch.project_files import FileCopy, below, small_texts, write_overlay
+
+UP_TIMEOUT_S: Final = 600.0
+"""Compose waits for the health checks that ``depends_on`` names."""
+_DEFAULT_NAMES: Final = ("compose", "docker-compose")
+
+
+class ScratchProject:
+    """Use ``plan`` to make one, and always call ``remove`` after ``start``, even if that has failed.
+
+    Attributes:
+        name: The name of the copy's Compose project, and of the lab through which ``outlast down`` removes it.
+        folder: That lab's private directory. It exists from the first ``start`` until ``remove``.
+        files: The user's Compose files.
+        resolved: The user's own model, with its secrets, its published ports and its real paths.
+        differences: How the copy differs from it.
+    """
+
+    def __init__(self, files: Sequence[Path], resolved: ComposeModel, *, allow_network: bool) -> None:
+        self.name = f"outlast-{secrets.token_hex(4)}"
+        self.folder = lab_folder(self.name)
+        self.files = tuple(files)
+        self.resolved = resolved
+        self.differences: tuple[LabDifference, ...] = ()
+        self._allow_network = allow_network
+        self._moved: Sequence[str] = ()
+        self._built: object = None
+
+    @classmethod
+    def plan(cls, files: Sequence[Path], *, allow_network: bool = False) -> ScratchProject:
+        """Read and isolate a project, without creating anything.
+
+        Raises:
+            UnavailableError: There is no Compose, or no usable daemon.
+            ConfigError: Compose rejects the files, or they cannot be isolated.
+        """
+        for file in files:
+            if not os.access(file, os.R_OK):
+                raise ConfigError("the file does not exist or is not readable", file=str(file))
+        require_docker()
+        paths = [file.parent.resolve() / file.name for file in files]
+        resolved, unset = resolve(paths)
+        project = cls(paths, resolved, allow_network=allow_network)
+        mounted = FileCopy(project.folder)
+        refusals = IsolatedModel(resolved, project.name, mounted, allow_network=allow_network).refusals
+        inputs = [*mounted.sources, *{path for build in _builds(resolved) for path in _inputs(build)}]
+        texts = small_texts(inputs, {*paths, paths[0].with_name(".env")})
+        project._moved, collisions = place_subnets(resolved, subnets_in_use(), texts)
+        isolated, copy = project._isolated(resolved, [*refusals, *collisions])
+        copy.scan()
+        project.differences = tuple(_differences(files, isolated, copy, unset))
+        return project
+
+    async def start(self, edited_files: Mapping[Path, bytes] = MappingProxyType({})) -> None:
+        """Replace any earlier copy with a new one that has empty volumes, and return once its containers have started.
+
+        Args:
+            edited_files: New contents for some of the user's files, in the copy only.
+
+        Raises:
+            ConfigError: The build or the start failed, or the project does not use an edited file.
+        """
+        if not self.folder.exists():
+            _scratch.record(self.folder)
+            AttachedLab.create(self.folder, ())
+        await _scratch.clear(self.folder)
+        if not self._allow_network:
+            await _scratch.fence(self.folder)
+        edits = {path.resolve(): content for path, content in edited_files.items()}
+        resolved = self._resolved_with(edits) if edits else self.resolved
+        isolated, copy = self._isolated(resolved)
+        built_from = _copy_edited_builds(isolated.model, copy, edits)
+        try:
+            owners = copy.write(edits)
+        except OSError as error:
+            raise ConfigError(f"cannot be copied: {error.strerror}", file=error.filename) from error
+        unused = [path for path in edits if below(copy.root, path) not in owners]
+        if unused and resolved == self.resolved:
+            raise ConfigError(
+                "the project does not use this file, so its edit has no effect", file=str(unused[0])
+            )
+        await _scratch.set_owners(self.folder, owners)
+        await self._pull_missing(isolated.model)
+        recipe = (list(_builds(isolated.model)), built_from)
+        if recipe[0] and recipe != self._built:
+            self._built = None
+            await self._compose(isolated.model, ["build"], START_TIMEOUT_S)
+            self._built = recipe
+        await self._compose(isolated.model, ["up", "--detach", "--no-build"], UP_TIMEOUT_S)
+
+    async def remove(self) -> None:
+        """Remove the containers, networks, volumes, built images and directory. Safe to repeat."""
+        self._built = None
+        if self.folder.exists():
+            removal = asyncio.ensure_future(take_down(self.name))
+            try:
+                await asyncio.shield(removal)
+            finally:
+                await removal  # Ctrl-C must not cut it short
+
+    def _isolated(
+        self, resolved: ComposeModel, refusals: Sequence[str] = ()
+    ) -> tuple[IsolatedModel, FileCopy]:
+        copy = FileCopy(self.folder / _scratch.FILES / "copy")
+        isolated = IsolatedModel(
+            resolved, self.name, copy, allow_network=self._allow_network, moved=self._moved
+        )
+        if refused := refusals or isolated.refusals:
+            raise ConfigError(
+                "a copy of this project cannot be isolated from your machine:\n  "
+                + "\n  ".join(sorted(refused)),
+                hint="pass an override file with another --compose. In it, remove a key with `KEY: !reset null`, "
+                "or leave out a service that the cluster does not need with `profiles: [unused]`",
+            )
+        return isolated, copy
+
+    def _resolved_with(self, edits: Mapping[Path, bytes]) -> ComposeModel:
+        """Return the model that the edited files give, with the user's own paths."""
+        root = self.folder / _scratch.FILES / "edited"
+        root.parent.mkdir(exist_ok=True)
+        write_overlay(root, self.files, edits)
+        model, _unset = resolve([below(root, file) for file in self.files])
+        prefix = json.dumps(text_of(root)).strip('"')
+        resolved: ComposeModel = json.loads(json.dumps(model).replace(prefix, ""))
+        return resolved
+
+    async def _pull_missing(self, model: ComposeModel) -> None:
+        """Pull only the images that the daemon lacks, so that no existing tag moves."""
+        for key, service in model["services"].items():
+            image = service["image"]
+            if (
+                image.startswith(f"{self.name}:")
+                or self.resolved["services"].get(key, {}).get("pull_policy") == "never"
+            ):
+                continue
+            try:
+                await ask(image, methodcaller("inspect_image", image))
+            except MissingError:
+                wanted = {option: service[option] for option in ("image", "platform") if option in service}
+                try:
+                    await self._compose(
+                        {"name": self.name, "services": {key: wanted}}, ["pull"], START_TIMEOUT_S
+                    )
+                except ConfigError as error:
+                    error.hint = f"if you build the image {image} yourself, build it first"
+                    raise
+
+    async def _compose(self, model: ComposeModel, arguments: Sequence[str], timeout_s: float) -> None:
+        await run_compose(model, self.files[0].parent, arguments, timeout_s)
+
+
+def _builds(model: ComposeModel) -> Iterator[ComposeModel]:
+    return (service["build"] for service in model["services"].values() if "build" in service)
+
+
+def _inputs(build: ComposeModel) -> list[Path]:
+    """Return a build's context and Dockerfile, and its further contexts. Those that are URLs are left out."""
+    context = path_of(build["context"])
+    dockerfile = context / path_of(build.get("dockerfile", "Dockerfile"))
+    paths = (context, dockerfile, *map(path_of, build.get("additional_contexts", {}).values()))
+    return [Path(os.path.realpath(path)) for path in paths if path.is_absolute()]
+
+
+def _copy_edited_builds(
+    model: ComposeModel, copy: FileCopy, edits: Mapping[Path, bytes]
+) -> dict[Path, bytes]:
+    """Point each build that has an edited file at a copy of its inputs. Return those edits."""
+    used: dict[Path, bytes] = {}
+    for build in _builds(model):
+        inputs = _inputs(build)
+        own = {path: content for path, content in edits.items() if any(map(path.is_relative_to, inputs))}
+        if not own:
+            continue
+        used |= own
+        context = path_of(build["context"])
+        if context.is_absolute():
+            build["context"] = text_of(copy.add(context))
+            if "dockerfile" in build:
+                build["dockerfile"] = text_of(copy.add(context / path_of(build["dockerfile"])))
+        for key, source in build.get("additional_contexts", {}).items():
+            if path_of(source).is_absolute():
+                build["additional_contexts"][key] = text_of(copy.add(path_of(source)))
+    return used
+
+
+def _differences(
+    files: Sequence[Path], isolated: IsolatedModel, copy: FileCopy, unset: Sequence[str]
+) -> Iterator[LabDifference]:
+    first = files[0]
+    changes = [(f"{key} ({', '.join(names)})", instead) for (key, instead), names in isolated.changes.items()]
+    changes += [(f"the data in {path}", "leaves it out") for path in sorted(copy.emptied)]
+    changes += [(f"${name}, which is not set", "leaves it empty, as Compose does") for name in unset]
+    for yours, instead in changes:
+        yield LabDifference(file=str(first), yours=yours, lab=f"the copy {instead}", decisive=False)
+    if len(files) == 1 and first.stem in _DEFAULT_NAMES:
+        for override in sorted(first.parent.glob("*compose.override.y*ml")):
+            yield LabDifference(
+                file=str(override),
+                yours="this file, which a plain docker compose up also reads",
+                lab="the copy does not use it unless you pass it with another --compose",
+            )

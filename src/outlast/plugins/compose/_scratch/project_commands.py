@@ -1,0 +1,141 @@
+"""Runs Docker Compose for a scratch project. The model holds secrets, so it travels only through pipes."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+from collections.abc import Sequence
+from operator import methodcaller
+from pathlib import Path
+from typing import Final
+
+from outlast._secrets import cut_at_secret, redacted, redacted_log, secrets_in
+from outlast.errors import ConfigError, HostError, UnavailableError
+from outlast.extras import require
+from outlast.hosts.docker import endpoint
+from outlast.hosts.docker.compose import program
+from outlast.hosts.docker.daemon import TIMEOUT_S, ask_now
+from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
+from outlast.timeout_scaling import scaled
+
+_QUOTED_LINES: Final = 12
+_WITH_LIFELINE: Final = '(cat "/dev/fd/$0"; kill -KILL 0) >/dev/null 2>&1 & exec "$@"'
+"""Kills a command's process group when a pipe closes. Otherwise Compose would outlive a killed Outlast, and create
+containers after ``outlast down`` has looked for them."""
+_QUOTED_VARIABLES: Final = re.compile(r"""(?s)(failed to read [^\n]*?line \d+: [^"']*).*""")
+"""Compose quotes the rest of a malformed file of variables."""
+_NOISE: Final = re.compile(
+    r"\s*$|time=\S+ level=warning|\s*(Container|Network|Volume|Image) \S+ +(Creat|Start|Wait|Healthy|Buil)\w*\s*$"
+)
+
+
+def require_docker() -> None:
+    """Raise UnavailableError unless there is Compose, and a daemon whose containers this machine can dial."""
+    program()
+    require("docker")
+    where = endpoint.current()
+    hint = "start a daemon on this machine, or choose one with DOCKER_HOST or docker context use"
+    if not where.is_local():
+        raise UnavailableError(f"the Docker daemon at {where} is on another machine", hint=hint)
+    try:
+        info = ask_now("querying the Docker daemon", methodcaller("info"))
+    except UnavailableError as error:
+        if "--runtime" in (error.hint or ""):
+            error.hint = hint
+        raise
+    if info["KernelVersion"] != os.uname().release or "name=rootless" in (info["SecurityOptions"] or ()):
+        raise UnavailableError(
+            f"this machine cannot dial the containers of the daemon at {where}",
+            hint="use Docker Engine on Linux; Docker Desktop and rootless Docker do not work",
+        )
+
+
+def resolve(files: Sequence[Path]) -> tuple[ComposeModel, list[str]]:
+    """Return the model that Compose makes of some files, and the variables that they use but nothing sets."""
+    argv = [*program(), *(f"--file={file}" for file in files), "config", "--format=json"]
+    try:
+        done = subprocess.run(
+            argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=scaled(TIMEOUT_S), check=False
+        )
+    except subprocess.TimeoutExpired as error:
+        raise ConfigError(f"Compose did not read it within {error.timeout:g} s", file=str(files[0])) from None
+    printed = done.stderr.decode(errors="replace")
+    if done.returncode and "Usage: config" in printed:
+        raise UnavailableError("Docker Compose 1 is too old", hint="install the Docker Compose plugin")
+    if done.returncode:
+        reason = cut_at_secret(redacted(_last_lines(_QUOTED_VARIABLES.sub(r"\1", printed))))
+        raise ConfigError(f"Compose rejects the project: {reason.strip()}", file=str(files[0]))
+    model: ComposeModel = json.loads(done.stdout)
+    if not model.get("services"):
+        raise ConfigError(
+            "has no active service", file=str(files[0]), hint="select profiles with COMPOSE_PROFILES"
+        )
+    return model, sorted(set(re.findall(r'The \\?"(\w+)\\?" variable is not set', printed)))
+
+
+async def run_compose(
+    model: ComposeModel, directory: Path, arguments: Sequence[str], timeout_s: float
+) -> None:
+    """Run a command on a model. Raises ConfigError with the end of its output if it fails.
+
+    Args:
+        directory: The user's project directory, whose ``.env`` may hold the values of ``secrets``.
+    """
+    options = [
+        f"--project-name={model['name']}",
+        f"--project-directory={directory}",
+        "--ansi=never",
+        "--file=-",
+    ]
+    lifeline, held = os.pipe()
+    try:
+        process = await asyncio.create_subprocess_exec(
+            *("sh", "-c", _WITH_LIFELINE, str(lifeline), *program(), *options, *arguments),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            pass_fds=[lifeline],
+            start_new_session=True,
+        )
+        finished = asyncio.ensure_future(process.communicate(json.dumps(model, ensure_ascii=False).encode()))
+        try:
+            in_time, _ = await asyncio.wait([finished], timeout=scaled(timeout_s))
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            await asyncio.wait([finished], timeout=scaled(TIMEOUT_S))
+    finally:
+        os.close(lifeline)
+        os.close(held)
+    if process.returncode != 0:
+        printed = finished.result()[0].decode(errors="replace") if finished.done() else ""
+        _remove_failed_step(printed)
+        quoted = redacted_log(_last_lines(printed) + _log_of_failed_container(printed), secrets_in(model))
+        outcome = "failed" if in_time else f"did not end within {scaled(timeout_s):g} s"
+        raise ConfigError(f"docker compose {arguments[0]} {outcome} for the copy:\n{quoted}")
+
+
+def _last_lines(output: str) -> str:
+    lines = [line.rstrip()[:300] for line in output.splitlines() if not _NOISE.match(line)]
+    return "\n".join(f"  {line}" for line in lines[-_QUOTED_LINES:])
+
+
+def _log_of_failed_container(output: str) -> str:
+    """Compose says only that a dependency failed. The reason is in that container's log."""
+    with contextlib.suppress(HostError):
+        if failed := re.search(r"container (\S+) (?:is unhealthy|exited)", output):
+            log = ask_now(failed[1], methodcaller("logs", failed[1], tail=_QUOTED_LINES))
+            return f"\nthe log of {failed[1]} ends with:\n{_last_lines(log.decode(errors='replace'))}"
+    return ""
+
+
+def _remove_failed_step(output: str) -> None:
+    """Without BuildKit, a failed build leaves the container of its last step, which has no label."""
+    for container in re.findall(r"(?m)^ ---> Running in ([0-9a-f]{12})$", output):
+        with contextlib.suppress(HostError):
+            ask_now("a failed build", methodcaller("remove_container", container, force=True, v=True))

@@ -1,0 +1,152 @@
+"""Copies what the containers' processes read into a directory of hosts, from which the deployment model is built.
+
+Each program gets a unit that stands for its command line, its variables and its container's restart policy.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import posixpath
+import re
+import shlex
+import shutil
+from collections.abc import Sequence
+from glob import escape
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+import yaml  # type: ignore[import-untyped]  # comes with Patroni
+
+from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
+from outlast.plugins._deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, VERSIONS_FILE
+from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._deployment.remote import encoded
+from outlast.plugins._deployment.services import with_units
+from outlast.plugins._stack.directory import read_directory
+from outlast.plugins.compose._scratch.survey import SurveyedContainer
+
+UNITS: Final = "/etc/systemd/system"
+VARIABLES: Final = "/etc/environment.d"
+COMMAND_LINE: Final = 2
+"""The line of a unit that holds the process's arguments. The others are Outlast's own."""
+_IN_A_DIRECTORY: Final = ("*.y*ml", "*.cfg", "*.json", "*.hcl")
+_OF_A_SERVER: Final = ("postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "conf.d/*.conf")
+_DEFAULT_FILES: Final = {
+    "repmgrd": ("/etc/repmgr.conf", "/etc/repmgr/*/repmgr.conf"),
+    "pgpool": ("/etc/pgpool*/pgpool.conf", "/usr/local/etc/pgpool.conf", "/opt/pgpool*/etc/pgpool.conf"),
+    "keepalived": ("/etc/keepalived/keepalived.conf",),
+}
+_BESIDE_THE_FILE: Final = ("pg_hba.conf", "conf.d/*.conf", "pool_hba.conf", "pool_passwd", "pgpool_node_id")
+_NAMED_FILE: Final = re.compile(r"(?m)^[^#;\n]*?(/[\w./-]+\.(?:conf|cfg|ini|txt|sh|py))\b")
+_RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
+
+
+async def write_hosts(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
+    """Write the directory afresh. It holds the real passwords."""
+    shutil.rmtree(top, ignore_errors=True)
+    top.mkdir(mode=0o700)
+    for container in members:
+        programs = dict(container.programs)
+        if "patroni" in programs:
+            programs.pop("postgres", None)  # Patroni derives its files
+        files = {COLLECTED_PRESET: "".join(f"enable {program}.service\n" for program in programs)}
+        for program, process in programs.items():
+            files |= await _files_of(control, container, program, process)
+        for path, text in files.items():
+            target = top / container.host / posixpath.normpath(path).lstrip("/")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(encoded(text))
+    list_hosts(members, top)
+
+
+def list_hosts(members: Sequence[SurveyedContainer], top: Path) -> None:
+    """Write the ``hosts`` file. The first server in it counts as the primary."""
+    lines, taken = [], {container.host for container in members}
+    for container in members:
+        aliases = [alias for endpoint in container.networks.values() for alias in endpoint["Aliases"] or ()]
+        names = dict.fromkeys((*aliases, container.name, container.details["Config"]["Hostname"]))
+        own = [name for name in names if name not in taken]
+        taken.update(own)
+        lines.append(" ".join([container.address, container.host, *own]))
+        for at, endpoint in enumerate(list(container.networks.values())[1:]):
+            lines.append(f"{endpoint['IPAddress']} {container.host}.{at} # host={container.host}")
+    (top / "hosts").write_text("\n".join([*lines, ""]))
+
+
+async def write_live_settings(control: ProjectControl, primary: SurveyedContainer, top: Path) -> None:
+    """Add Patroni's dynamic configuration, unless it is just what the files bootstrap."""
+    saved = f"{escape(primary.programs['postgres'].directory)}/patroni.dynamic.json"
+    for text in (await control.read(primary.name, saved)).values():
+        stated = Deployment(with_units(read_directory(str(top)))).patroni.dynamic.document
+        if json.loads(text) != json.loads(json.dumps(stated, default=str)):
+            (top / LIVE_SETTINGS).write_text(
+                yaml.safe_dump(json.loads(text), sort_keys=False, width=math.inf)
+            )
+
+
+async def write_versions(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
+    """Add the versions of Patroni and PostgreSQL, on which the meaning of some settings depends."""
+    known: dict[tuple[str, ...], str] = {}
+    lines = []
+    for container in members:
+        for program in sorted(container.programs.keys() & {"patroni", "postgres"}):
+            process, key = container.programs[program], (program, *container.layers)
+            if key not in known:
+                command = process.argv[: _command_length(process, program)]
+                status, output = await control.run_beside(container.name, process, [*command, "--version"])
+                known[key] = "" if status else output.strip().rpartition("\n")[2]
+            lines += [f"{container.host} {program}: {known[key]}\n"] if known[key] else []
+    (top / VERSIONS_FILE).write_text("".join(lines))
+
+
+def _command_length(process: ContainerProcess, program: str) -> int:
+    """Return how many words precede the program's own arguments. An interpreter has options and a script."""
+    if not PurePosixPath(process.argv[0]).name.startswith("python"):
+        return 1
+    return next((at for at, word in enumerate(process.argv) if at and program in word), 0) + 1
+
+
+async def _files_of(
+    control: ProjectControl, container: SurveyedContainer, program: str, process: ContainerProcess
+) -> dict[str, str]:
+    """Return a program's files, those that they name, and its unit."""
+    variables = container.environment | await control.environment(container.name, process)
+    arguments = process.argv[_command_length(process, program) :]
+    stated = [word.rpartition("=")[2] for word in arguments] + [variables.get("ETCD_CONFIG_FILE", "")]
+    paths = {word: posixpath.normpath(posixpath.join(process.directory, word)) for word in stated if word}
+    patterns = [escape(path) for path in paths.values()]
+    patterns += [
+        f"{pattern}/{name}" for pattern in patterns for name in _IN_A_DIRECTORY if program != "postgres"
+    ]
+    if program == "postgres":
+        patterns += [
+            f"{escape(path)}/{name}" for path in (process.directory, *paths.values()) for name in _OF_A_SERVER
+        ]
+        arguments = [*arguments, *(() if "-D" in arguments else ("-D", process.directory))]
+    files = _configuration(await control.read(container.name, *patterns))
+    files = files or await control.read(container.name, *_DEFAULT_FILES.get(program, ()))
+    arguments = [paths[word] if paths.get(word) in files else word for word in arguments]
+    if program == "patroni" and not arguments:
+        files["/etc/patroni.yml"] = variables.get("PATRONI_CONFIGURATION", "{}\n")
+    named = [path for text in files.values() for path in _NAMED_FILE.findall(text)]
+    named += [f"{escape(posixpath.dirname(path))}/{name}" for path in files for name in _BESIDE_THE_FILE]
+    files |= _configuration(await control.read(container.name, *named))
+    command = shlex.join([f"/usr/bin/{program}", *arguments]).replace("%", "%%").replace("$", "$$")
+    restart = _RESTART.get(container.details["HostConfig"]["RestartPolicy"]["Name"], "no")
+    files[f"{UNITS}/{program}.service"] = (
+        f"[Service]\nExecStart={command}\nEnvironmentFile={VARIABLES}/{program}\n"
+        f"WorkingDirectory={process.directory}\nRestart={restart}\n"
+    )
+    quoted = {name: re.sub(r'["$`\\]', r"\\\g<0>", value) for name, value in variables.items()}
+    files[f"{VARIABLES}/{program}"] = "".join(f'{name}="{value}"\n' for name, value in quoted.items())
+    return files
+
+
+def _configuration(files: dict[str, str]) -> dict[str, str]:
+    """Leave out the programs, pid files and logs that a command line may name."""
+    return {
+        path: text
+        for path, text in files.items()
+        if "\0" not in text and not path.endswith((".pid", ".log")) and not path.startswith("/proc/")
+    }

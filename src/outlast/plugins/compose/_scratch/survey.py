@@ -1,0 +1,110 @@
+"""Finds the containers of a scratch project that run its cluster, and those that are still to join it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from operator import methodcaller
+from typing import Any, Final
+
+from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
+from outlast.hosts.docker.compose import PROJECT
+from outlast.hosts.docker.daemon import ask
+from outlast.plugins.attached._containers.programs import PROGRAMS, main_processes
+from outlast.plugins.attached.spec import as_name
+
+_RESTARTS_MAX: Final = 10
+_NAMES_PROGRAM: Final = re.compile("|".join(PROGRAMS))
+_ONLY_WATCHES: Final = re.compile(r"exporter|admin|backup|monitor|keeper(?<!zookeeper)")
+
+
+@dataclass(frozen=True, slots=True)
+class SurveyedContainer:
+    """A container in any state.
+
+    Attributes:
+        details: What ``docker inspect`` prints.
+        layers: Those of its image. Images that were built from one Dockerfile share them.
+        programs: The main process of each program of a cluster that it runs.
+    """
+
+    details: Any = field(repr=False)
+    layers: tuple[str, ...]
+    programs: dict[str, ContainerProcess]
+
+    @property
+    def name(self) -> str:
+        return str(self.details["Name"]).lstrip("/")
+
+    @property
+    def service(self) -> str:
+        return str(self.details["Config"]["Labels"]["com.docker.compose.service"])
+
+    @property
+    def host(self) -> str:
+        """Its name in drills and reports: the service's, with a number from the second replica on."""
+        number = self.details["Config"]["Labels"].get("com.docker.compose.container-number", "1")
+        return as_name(self.service if number == "1" else f"{self.service}-{number}")
+
+    @property
+    def networks(self) -> dict[str, Any]:
+        """Its endpoint in each network in which it has an address."""
+        endpoints = self.details["NetworkSettings"]["Networks"]
+        return {name: endpoint for name, endpoint in sorted(endpoints.items()) if endpoint["IPAddress"]}
+
+    @property
+    def address(self) -> str:
+        return next((str(endpoint["IPAddress"]) for endpoint in self.networks.values()), "")
+
+    @property
+    def assigned_addresses(self) -> dict[str, str]:
+        """Its address in each network in which the project leaves that to Docker."""
+        return {
+            network: endpoint["IPAddress"]
+            for network, endpoint in self.networks.items()
+            if not (endpoint["IPAMConfig"] or {}).get("IPv4Address")
+        }
+
+    @property
+    def environment(self) -> dict[str, str]:
+        return dict(entry.partition("=")[::2] for entry in self.details["Config"]["Env"] or ())
+
+    @property
+    def state(self) -> str:
+        """Docker's word for its state, or ``done`` if it has exited without an error."""
+        state = self.details["State"]
+        return "done" if (state["Status"], state["ExitCode"]) == ("exited", 0) else str(state["Status"])
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it is down, and unlikely to come up by itself."""
+        keeps_crashing = self.state == "restarting" and self.details["RestartCount"] >= _RESTARTS_MAX
+        return keeps_crashing or self.state in ("exited", "done", "dead")
+
+    def resembles(self, members: Sequence[SurveyedContainer]) -> bool:
+        """Return whether its image or its name suggests that it belongs to the cluster."""
+        label = f"{self.service} {self.details['Config']['Image'].rpartition('/')[2]}"
+        if self.state == "done" or _ONLY_WATCHES.search(self.service):
+            return False
+        return any(self.layers == member.layers for member in members) or bool(_NAMES_PROGRAM.search(label))
+
+    def is_twin_of(self, members: Sequence[SurveyedContainer]) -> bool:
+        """Return whether it has the image and the command of a member, and so must become one."""
+        return any(self._recipe == member._recipe for member in members)
+
+    @property
+    def _recipe(self) -> tuple[object, ...]:
+        return self.layers, self.details["Path"], self.details["Args"]
+
+
+async def survey(project: str, control: ProjectControl) -> list[SurveyedContainer]:
+    """Return a project's containers, sorted by their names."""
+    wanted = {"label": [f"{PROJECT}={project}", "com.docker.compose.oneoff=False"]}
+    found = []
+    for listed in await ask(f"project {project}", methodcaller("containers", all=True, filters=wanted)):
+        details = await control.inspect(listed["Id"])
+        image = await control.docker(details["Image"], "inspect_image")
+        programs = main_processes(await control.processes(listed["Id"]))
+        found.append(SurveyedContainer(details, tuple(image["RootFS"]["Layers"]), programs))
+    return sorted(found, key=lambda container: container.host)

@@ -1,0 +1,132 @@
+"""Traces a change of the files in the containers back to the project's files, from which they were made."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from difflib import SequenceMatcher
+from pathlib import Path
+from typing import Final
+
+_FILES_MAX: Final = 5000
+_FILE_BYTES_MAX: Final = 256 << 10
+_SHARED_LINES_MIN: Final = 3
+_SETTING: Final = re.compile(r"""\s*(\w+)\s*[:=]\s*["']?([\w.]+)["']?\s*(?:#.*)?""")
+
+LineEdits = dict[tuple[Path, int, int], list[str]]
+"""The new lines for a range of a file's lines."""
+
+
+class ProjectSources:
+    """The text files in a project's directories, as they were when the assessment began."""
+
+    def __init__(self, compose_files: Sequence[Path]) -> None:
+        self.lines: dict[Path, list[str]] = {}
+        self.compose_files = [file.resolve() for file in compose_files]
+        found = (path for file in self.compose_files for path in _files_below(file.parent))
+        for path in (*self.compose_files, *itertools.islice(found, _FILES_MAX)):
+            with suppress(OSError, UnicodeDecodeError):
+                if path.is_file() and not path.is_symlink() and path.stat().st_size <= _FILE_BYTES_MAX:
+                    self.lines[path] = path.read_bytes().decode().splitlines(keepends=True)
+
+    def trace(self, rendered: Path, changed: str, variables: Mapping[str, str]) -> LineEdits | None:
+        """Return the edits that should give a container's file a new text, or None if some line has no source.
+
+        Args:
+            variables: Those of the container.
+        """
+        old, new = rendered.read_text(errors="replace").splitlines(), changed.splitlines()
+        source = self._source_of(rendered, old)
+        edits: LineEdits = {}
+        for kind, start, end, new_start, new_end in SequenceMatcher(
+            None, old, new, autojunk=False
+        ).get_opcodes():
+            added = new[new_start:new_end]
+            if kind == "equal":
+                continue
+            if end - start == len(added):  # changed values, each of which may have a source of its own
+                parts = [(at, at + 1, [line]) for at, line in enumerate(added, start)]
+            else:
+                parts = [(start, end, added)]
+            for first, last, lines in parts:
+                own = self._in_source(source, old, range(first, last), lines) if source else {}
+                if not own and last - first == len(lines) == 1:
+                    own = self._in_variables(old[first], lines[0], variables)
+                if not own:
+                    return None
+                edits |= own
+        return edits
+
+    def edited(self, edits: LineEdits) -> dict[Path, str]:
+        """Return the new text of each file."""
+        files = {path: list(self.lines[path]) for path, _, _ in edits}
+        for (path, start, end), lines in sorted(edits.items(), reverse=True):
+            files[path][start:end] = lines
+        return {path: "".join(lines) for path, lines in files.items()}
+
+    def _source_of(self, rendered: Path, lines: Sequence[str]) -> Path | None:
+        """Return the file, template or script that has most of a file's lines."""
+        wanted = {line.strip() for line in lines} - {""}
+
+        def likeness(path: Path) -> tuple[int, bool, int]:
+            shared = wanted.intersection(line.strip() for line in self.lines[path])
+            return len(shared), path.name.startswith(rendered.name), -len(self.lines[path])
+
+        best = max(self.lines, key=likeness)
+        return best if likeness(best)[0] >= min(_SHARED_LINES_MIN, len(wanted)) else None
+
+    def _in_source(
+        self, source: Path, old: Sequence[str], replaced: range, added: Sequence[str]
+    ) -> LineEdits:
+        """Replace lines that the source has literally, or insert after a line that may hold a variable there."""
+        lines, places = self.lines[source], dict[int, int]()
+        matcher = SequenceMatcher(
+            None, *([line.strip() for line in text] for text in (old, lines)), autojunk=False
+        )
+        for kind, start, end, source_start, source_end in matcher.get_opcodes():
+            if kind == "equal" or (not replaced and end - start == source_end - source_start):
+                places.update(zip(range(start, end), range(source_start, source_end), strict=True))
+        anchors = list(replaced) or [replaced.start - 1]
+        if not all(at in places for at in anchors) or places[anchors[-1]] - places[anchors[0]] >= len(
+            anchors
+        ):
+            return {}
+        anchor, end = lines[places[anchors[0]]], places[anchors[-1]] + 1
+        indent = _indent(anchor).removesuffix(_indent(old[anchors[0]]))
+        ending = "\r\n" if anchor.endswith("\r\n") else "\n"
+        new = [f"{indent}{line}{ending}" for line in added]
+        if not replaced and not anchor.endswith("\n"):
+            return {(source, end - 1, end): [anchor + ending, *new]}
+        return {(source, end - len(replaced), end): new}
+
+    def _in_variables(self, old: str, new: str, variables: Mapping[str, str]) -> LineEdits:
+        """Change a variable that is named after a setting and has its value, in a Compose file or an env file."""
+        before, after, edits = _SETTING.fullmatch(old), _SETTING.fullmatch(new), LineEdits()
+        if not before or not after or before[1] != after[1]:
+            return {}
+        files = [path for path in self.lines if path in self.compose_files or path.name.endswith(".env")]
+        names = [
+            name
+            for name, value in variables.items()
+            if value == before[2] and f"_{name}".endswith(f"_{before[1].upper()}")
+        ]
+        for name, path in itertools.product(names, files):
+            stated = re.compile(rf"""(\b{name}\s*(?::-|[:=])\s*["']?){re.escape(before[2])}\b""")
+            for at, line in enumerate(self.lines[path]):
+                if stated.search(line):
+                    edits[path, at, at + 1] = [stated.sub(rf"\g<1>{after[2]}", line)]
+        return edits
+
+
+def _indent(line: str) -> str:
+    return line[: len(line) - len(line.lstrip(" \t"))]
+
+
+def _files_below(top: Path) -> Iterator[Path]:
+    """Yield the files that may be sources. Documentation often quotes them."""
+    for folder, folders, names in os.walk(top):
+        folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")
+        yield from (Path(folder, name) for name in sorted(names) if not name.endswith((".md", ".rst")))

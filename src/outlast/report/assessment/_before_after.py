@@ -1,0 +1,34 @@
+"""Each failure's result before and after the user changed the cluster's configuration."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from outlast.history.assessment import Assessment, TestedFailure
+from outlast.report.assessment._columns import add_columns
+from outlast.report.assessment._summary_table import cell_span
+from outlast.report.assessment._with_fix import result_cell
+from outlast.report.assessment.recovery import RecoveryCell
+from outlast.report.lines import Lines
+
+
+def before_after(assessment: Assessment) -> list[tuple[TestedFailure, RecoveryCell, RecoveryCell]]:
+    """Return each tested failure with its earlier and its new result, or [] if there are no earlier ones."""
+    before = {failure.name: failure for failure in assessment.tested_before}
+    if not before:
+        return []
+    return [
+        (failure, result_cell(before.get(failure.name)), result_cell(failure))
+        for failure in assessment.tested
+    ]
+
+
+def add_before_after(out: Lines, assessment: Assessment) -> None:
+    """Add the comparison as a table, if there is one."""
+    if not (rows := before_after(assessment)):
+        return
+    out.heading("Before and after your change")
+    header = [(text, "bold") for text in ("Failure", "Before", "After")]
+    cells = [[(failure.name, ""), cell_span(before), cell_span(after)] for failure, before, after in rows]
+    add_columns(out, [header, *cells])
+    out.prose(f"Before: the assessment {Path(assessment.compared_with).name}, by its own objectives.", "dim")

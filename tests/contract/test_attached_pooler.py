@@ -1,0 +1,138 @@
+"""An attached cluster behind a real PgBouncer in transaction mode, with an ordinary role that owns tables."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+import psycopg
+import pytest
+from plain_servers import _AS_USER, PlainServers, _free_port, plain_servers
+from program import outlast
+from skips import needs
+from waiting import until
+
+from outlast.errors import UnavailableError
+from outlast.history.reading import live_counts, read_ops
+from outlast.plugins.attached import _other_writers
+from outlast.plugins.attached.attachment import attach, unrecorded
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.session import _QUALIFIED
+from outlast.workloads import WORKLOADS
+from outlast.workloads.config import WorkerConfig
+
+pytestmark = [pytest.mark.lab, needs("pgbouncer")]
+
+TABLES = [
+    "orders",
+    "outlast_connections",
+    *(table for name in _QUALIFIED for table in WORKLOADS[name].tables),
+]
+
+
+def answers(dsn: str) -> bool:
+    try:
+        psycopg.connect(dsn).close()
+    except psycopg.OperationalError:
+        return False
+    return True
+
+
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PlainServers]:
+    """The role's own tables have the names of Outlast's, and one row each."""
+    with plain_servers(tmp_path_factory.mktemp("servers")) as running:
+        tables = (f"CREATE TABLE {table} AS SELECT 1::bigint AS id" for table in TABLES)
+        running.sql("GRANT CREATE ON SCHEMA public TO app", "SET ROLE app", *tables)
+        yield running
+
+
+@pytest.fixture(scope="module")
+def pooled(servers: PlainServers, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The connection string of a PgBouncer that accepts no startup options."""
+    port, folder = _free_port(), tmp_path_factory.mktemp("pooler")
+    (folder / "users").write_text('"app" ""\n')
+    (folder / "pooler.ini").write_text(
+        f"[databases]\n* = host=127.0.0.1 port={servers.ports['db1']}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
+        f"listen_port = {port}\nunix_socket_dir =\nauth_type = trust\nauth_file = {folder}/users\n"
+        "pool_mode = transaction\n"
+    )
+    dsn = f"{servers.dsn('db1')} port={port}"
+    with subprocess.Popen([*_AS_USER, "pgbouncer", "-q", str(folder / "pooler.ini")]) as pooler:
+        try:
+            until(lambda: answers(dsn), "PgBouncer")
+            yield dsn
+        finally:
+            pooler.kill()
+
+
+def assert_tables_are_untouched(servers: PlainServers) -> None:
+    rows = " UNION ALL ".join(f"SELECT * FROM public.{table}" for table in TABLES)
+    assert servers.sql(rows) == [(1,)] * len(TABLES)
+
+
+@pytest.mark.parametrize("name", _QUALIFIED)
+def test_a_workload_names_the_schema_in_every_statement(
+    servers: PlainServers, pooled: str, name: str, tmp_path: Path
+) -> None:
+    workload = WORKLOADS[name]
+    own = ("CREATE SCHEMA IF NOT EXISTS own AUTHORIZATION app", "SET ROLE app", "SET search_path = own")
+    servers.sql(*own, *workload.setup)
+    params = {parameter.name: parameter.default for parameter in workload.parameters}
+    worker = workload.worker(
+        WorkerConfig("w", str(tmp_path), pooled, 2, name, prepared=False, params=params, schema="own")
+    )
+    with ThreadPoolExecutor(1) as thread:
+        running = thread.submit(worker.run)
+        try:
+            until(lambda: live_counts(tmp_path)[0].ok >= 50, "50 operations")
+        finally:
+            worker.stop()
+        running.result()
+    assert not [error for error in read_ops(tmp_path).error_names if error.startswith("42")]
+    assert_tables_are_untouched(servers)
+
+
+def test_only_a_workload_that_names_the_schema_runs_through_the_pooler(
+    servers: PlainServers, pooled: str
+) -> None:
+    found = asyncio.run(discover([servers.dsn()], "pooled"))
+    cluster = asyncio.run(attach(replace(found, clients=pooled), ["load"]))
+    try:
+        done = outlast("load", "append", "--lab", "pooled", "--duration=2s", "--rate=20/s", "--json")
+        refused = outlast("load", "pgbench", "--lab", "pooled", "--duration=2s")
+    finally:
+        asyncio.run(cluster.lab.destroy())
+    report = json.loads(done.out)
+    assert report["acked_writes"] > 0
+    assert report["connections"]["refused"] == 0
+    assert "cannot be confined to the schema outlast_load" in refused.err
+    assert_tables_are_untouched(servers)
+
+
+def test_a_writer_is_refused_unless_it_is_allowed_and_a_reader_is_not(
+    servers: PlainServers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_other_writers, "WATCH_S", 0.5)
+    found = asyncio.run(discover([servers.dsn()], "own"))
+
+    def check(*allow: str) -> None:
+        asyncio.run(_other_writers.refuse_other_writers(unrecorded(replace(found, allow=allow))))
+
+    with psycopg.connect(servers.dsn("db1")) as application:
+        application.execute("SELECT * FROM orders")
+        check()
+        application.execute("UPDATE orders SET id = 1")
+        with pytest.raises(UnavailableError, match="a session of app"):
+            check()
+        application.commit()
+        application.autocommit = True
+        application.execute("UPDATE orders SET id = 1")
+        with pytest.raises(UnavailableError, match="a session of app"):
+            check()
+        check("other-writers")

@@ -1,0 +1,120 @@
+"""An assessment at a place: what its exclusions and its stops mean for the verdict. tests/real has the real one."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+
+import pytest
+from scripted_labs import Happening, report_of
+
+from outlast.config import load_cluster
+from outlast.errors import ConfigError
+from outlast.experiments.assess._place import ExcludedFailure, PlaceUnusableError
+from outlast.experiments.assess._selection import FailureSelection
+from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+from outlast.report.assessment import document, html
+from outlast.report.assessment.summary import early_end
+from outlast.systems.registry import system
+
+NAMES = ["network-blip", "primary-power-off", "primary-partition"]
+SPEC = load_cluster("patroni", ["profile=fast", "sync=off"])
+
+
+@dataclass
+class ScriptedPlace:
+    """excluded: whether each excluded failure shortens the list. breaks_after: how many runs leave it healthy."""
+
+    happenings: dict[str, Happening] = field(default_factory=dict)
+    excluded: dict[str, bool] = field(default_factory=dict)
+    breaks_after: float = math.inf
+    runs: list[tuple[str, dict]] = field(default_factory=list)
+    title: str = "on the bench"
+    tries_fixes: bool = False
+    overhead_s: float = 1.0
+
+    def failures(self, spec):
+        listed = {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
+        return [
+            ExcludedFailure(listed[name], "no", self.excluded[name])
+            if name in self.excluded
+            else listed[name]
+            for name in NAMES
+        ]
+
+    def untested(self, _spec):
+        return ()
+
+    def replay(self, failure, _seed):
+        return f"again {failure}"
+
+    async def run(self, run):
+        await self.leave()
+        self.runs.append((run.drill.name, dict(run.settings)))
+        happening = Happening() if run.settings else self.happenings.get(run.drill.name, Happening())
+        return report_of(run.drill, happening)
+
+    async def leave(self):
+        if len(self.runs) > self.breaks_after:
+            raise PlaceUnusableError("db1 is down", hint="start it")
+
+    def completed(self, assessment):
+        return assessment
+
+
+async def assessed(place, store, **selection):
+    request = AssessmentRequest(
+        spec=SPEC,
+        seed=1,
+        replay="",
+        budget_s=math.inf,
+        _place=place,
+        _selection=FailureSelection(**selection),
+    )
+    return await Assessor(request, lambda _line: None).run(store, None, None)
+
+
+@pytest.mark.parametrize(("shortens", "verdict"), [(False, "pass"), (True, "unknown")])
+async def test_only_a_failure_that_needs_a_lab_may_be_missing_from_a_pass(shortens, verdict, tmp_path):
+    place = ScriptedPlace(excluded={"primary-partition": shortens})
+    assessment = await assessed(place, tmp_path)
+    assert place.runs == [("network-blip", {}), ("primary-power-off", {})]
+    assert (assessment.verdict, document(assessment)["place"]) == (verdict, "on the bench")
+    assert [item.what for item in assessment.not_tested] == ["The primary is cut off from the network"]
+
+
+async def test_an_excluded_failure_cannot_be_selected(tmp_path):
+    with pytest.raises(ConfigError, match="primary-partition cannot be tested: no"):
+        await assessed(
+            ScriptedPlace(excluded={"primary-partition": True}), tmp_path, only=("primary-partition",)
+        )
+
+
+@pytest.mark.parametrize(("breaks_after", "ended"), [(0, "stopped"), (2, "complete")])
+async def test_a_cluster_that_needs_a_repair_gets_no_further_failure_and_no_pass(
+    breaks_after, ended, tmp_path
+):
+    place = ScriptedPlace(breaks_after=breaks_after)
+    assessment = await assessed(place, tmp_path)
+    assert len(place.runs) == breaks_after + 1
+    assert (assessment.verdict, assessment.ended) == ("unknown", ended)
+    assert early_end(assessment).endswith("db1 is down; start it")
+
+
+async def test_a_finding_is_neither_repeated_nor_fixed_where_no_fix_can_be_tried(tmp_path):
+    place = ScriptedPlace({"primary-partition": Happening(lost=3)})
+    assessment = await assessed(place, tmp_path)
+    assert place.runs == [(name, {}) for name in NAMES]
+    assert (assessment.verdict, assessment.recommendation.verified) == ("fail", False)
+    assert assessment.findings[0].replay == "again primary-partition"
+    assert "on the bench" in html(assessment)
+
+
+@pytest.mark.parametrize("shortens", [False, True])
+async def test_a_fix_is_tried_on_the_same_failures_and_verified_only_on_a_complete_list(shortens, tmp_path):
+    place = ScriptedPlace(
+        {"primary-partition": Happening(lost=3)}, {"network-blip": shortens}, tries_fixes=True
+    )
+    assessment = await assessed(place, tmp_path)
+    assert sorted(name for name, settings in place.runs if settings) == sorted(NAMES[1:])
+    assert assessment.recommendation.verified is not shortens

@@ -1,0 +1,180 @@
+"""An assessment in place measures what an independent client sees, and leaves the cluster as it was."""
+
+import signal
+import time
+from datetime import datetime
+from itertools import pairwise
+
+import pytest
+from judge.site import HOSTS
+from judge.sql import query
+from judge.traces import leaked_secrets
+from judge.waiting import until_ready
+from judge.workload import running_workload
+
+NAME = "staging"
+ASSESS = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
+TOLERANCE_S = 5
+WHOLE_LIST_S = 1800
+CONFIGURATION = """
+find /etc -type f ! -name 'postgresql.conf*' ! -name '*.backup' -exec md5sum {} + | sort
+curl -s http://$(hostname):8008/config
+systemctl is-active patroni@15-main etcd haproxy keepalived pgbouncer || :
+nft list ruleset
+"""
+
+pytestmark = [pytest.mark.xdist_group("in-place"), pytest.mark.timeout(3000)]
+
+
+class Staging:
+    """A cluster, and the commands that its administrator runs."""
+
+    def __init__(self, production):
+        self.cluster, self.outlast = production.cluster, production.outlast
+        self.site = production.cluster.site
+        passfile = self.outlast.directory / "pgpass"
+        passfile.touch(0o600)
+        passfile.write_text(f"*:*:*:app:{self.cluster.secrets['APP_PASSWORD']}\n")
+        self._desk = self.site.command("desk", "env", f"PGPASSFILE={passfile}")
+
+    def run(self, *arguments, timeout_s=600):
+        return self.outlast.run(*arguments, prefix=self._desk, timeout_s=timeout_s)
+
+    def started(self, *arguments):
+        return self.outlast.started(*arguments, prefix=self._desk)
+
+    def attach(self, *grants):
+        access = ("--sudo", "--ssh-config", self.site.directory / "ssh_config")
+        allowed = ",".join(("load", *grants))
+        reply = self.run("attach", f"ssh://{','.join(HOSTS)}", *access, "--name", NAME, "--allow", allowed)
+        assert reply.code == 0, reply.json
+
+    def configuration(self):
+        return {host: self.site.run(host, CONFIGURATION) for host in HOSTS}
+
+    def filtered_hosts(self):
+        return [host for host in HOSTS if "outlast" in self.site.run(host, "nft list tables")]
+
+    def wait_for_fault(self):
+        until_ready(lambda: "" if self.filtered_hosts() else "no host drops packets", "a fault", 400)
+
+    def leftover_roles(self):
+        (primary,) = self.cluster.primaries()
+        return self.cluster.sql(primary, "select rolname from pg_roles where rolname = 'outlast_load'")
+
+
+@pytest.fixture
+def staging(production_of):
+    staging = Staging(production_of("debian"))
+    staging.cluster.restore()
+    return staging
+
+
+def seen_by_client(staging, commits, failure):
+    """Return the client's longest wait and its number of lost writes during a failure's run."""
+    run = staging.run("report", failure["store"]).json
+    start = datetime.fromisoformat(run["started"]).timestamp() - time.time() + time.monotonic()
+    during = [commit for commit in commits if start <= commit.at <= start + run["duration_s"] + 1]
+    (primary,) = staging.cluster.primaries()
+    stored = set(query(staging.site, staging.cluster.dsn(primary), "select id from orders"))
+    kept = sorted(commit.at for commit in during if commit.key in stored)
+    return max(after - before for before, after in pairwise(kept)), len(during) - len(kept)
+
+
+def test_a_whole_assessment_agrees_with_the_client_and_changes_nothing(staging, record):
+    staging.attach("faults=all", "other-writers")
+    before = staging.configuration()
+    with running_workload(staging.cluster, pinned=False) as workload:
+        assessment = staging.run(*ASSESS, timeout_s=WHOLE_LIST_S).json
+
+    assert (assessment["ended"], assessment["stopped"]) == ("complete", "")
+    assert assessment["not_selected"] == ["frozen-primary"]  # Debian's Patroni would take the leader key back
+    assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
+    assert staging.configuration() == before
+    assert staging.leftover_roles() == ""
+    assert leaked_secrets(staging.cluster, staging.outlast.directory / "state") == []
+    tested = {failure["name"]: failure for failure in assessment["tested"]}
+    assert {"primary-partition", "primary-power-off", "rolling-reboot", "haproxy-kill"} <= tested.keys()
+    assert tested.keys().isdisjoint({"disk-full", "archive-hangs", "dcs-down"})
+    assert assessment["verdict"] == "fail"  # replication is asynchronous
+    assert not assessment["recommendation"]["verified"]
+
+    disagreements = {}
+    for name, failure in tested.items():
+        outage_s, lost = seen_by_client(staging, workload.commits, failure)
+        record(
+            "in place",
+            failure=name,
+            outage_s=failure["outage_s"],
+            client_outage_s=round(outage_s, 1),
+            lost=failure["acked_lost"],
+            client_lost=lost,
+        )
+        if abs(outage_s - failure["outage_s"]) > TOLERANCE_S or (lost > 2 and not failure["acked_lost"]):
+            disagreements[name] = (outage_s, lost, failure)
+    assert disagreements == {}
+
+
+def test_after_sigkill_in_a_fault_the_cluster_is_healed_and_detach_removes_the_rest(staging):
+    staging.attach("faults=all")
+    before = staging.configuration()
+    with staging.started(*ASSESS, "--only", "primary-power-off") as assessing:
+        staging.wait_for_fault()
+        assessing.send(signal.SIGKILL)
+    until_ready(lambda: ", ".join(staging.filtered_hosts()), "the hosts to undo the fault", 60)
+    staging.cluster.wait_until_healthy()
+    assert staging.leftover_roles() == "outlast_load"
+    assert staging.run("detach", NAME).code == 0
+    assert staging.leftover_roles() == ""
+    assert staging.configuration() == before
+
+
+def test_ctrl_c_heals_and_reports_and_the_assessment_can_be_resumed(staging):
+    staging.attach("faults=all")
+    command = (*ASSESS, "--only", "pgbouncer-stop,standby-power-off")
+    with staging.started(*command) as assessing:
+        staging.wait_for_fault()
+        assert "another outlast command" in staging.run("detach", NAME).json["error"]["message"]
+        assessing.send(signal.SIGINT)
+        interrupted = assessing.reply(timeout_s=300)
+    assert (interrupted.code, interrupted.json["ended"]) == (130, "interrupted")
+    assert (staging.filtered_hosts(), staging.cluster.health_problem()) == ([], "")
+    (first,) = interrupted.json["tested"]
+
+    resumed = staging.run(*command, "--resume").json
+    assert [failure["name"] for failure in resumed["tested"]] == ["pgbouncer-stop", "standby-power-off"]
+    assert resumed["tested"][0]["store"] == first["store"]
+    assert (resumed["ended"], resumed["verdict"], resumed["selected_verdict"]) == (
+        "complete",
+        "unknown",
+        "pass",
+    )
+
+
+def test_other_writers_are_refused(staging):
+    staging.attach("faults=all")
+    with running_workload(staging.cluster, pinned=False):
+        reply = staging.run(*ASSESS)
+    assert reply.code == 64
+    assert "--allow other-writers" in reply.json["error"]["hint"]
+
+
+def test_after_a_change_each_failure_is_shown_before_and_after(staging):
+    staging.attach("faults=all")
+    command = (*ASSESS, "--only", "pgbouncer-kill")
+    first = staging.run(*command).json
+    assert first["verdict"] == "fail"  # Debian's unit does not restart it
+
+    directory = "/etc/systemd/system/pgbouncer.service.d"
+    drop_in = f"mkdir -p {directory}; cat > {directory}/restart.conf; systemctl daemon-reload"
+    try:
+        for host in HOSTS:
+            staging.site.run(host, drop_in, "[Service]\nRestart=on-failure\n")
+        assert "has changed" in staging.run(*command, "--resume").json["error"]["message"]
+        second = staging.run(*command).json
+    finally:
+        for host in HOSTS:
+            staging.site.run(host, f"rm -r {directory}; systemctl daemon-reload")
+    assert second["compared_with"] == first["store"]
+    assert first["tested"][0] in second["tested_before"]
+    assert second["tested"][0]["fails_with"] == []

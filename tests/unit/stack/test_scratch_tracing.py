@@ -1,0 +1,51 @@
+"""A change of a file in a container is traced to the template or the variable that it was made from."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from outlast.plugins.compose._scratch.tracing import ProjectSources
+
+RENDERED = "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 30\n    loop_wait: 10\n"
+SCRIPT = """\
+cat > /tmp/node.yml <<END
+  scope: shop
+  name: $NODE
+  bootstrap:
+    dcs:
+      ttl: $SHOP_TTL
+      loop_wait: 10
+END
+"""
+COMPOSE = "services:\n  db1:\n    environment: {SHOP_TTL: 30, OTHER: 30}\n"
+
+
+def traced(folder: Path, changed: str, variables: dict[str, str]) -> dict[str, str] | None:
+    project, rendered = folder / "project", folder / "node.yml"
+    project.mkdir()
+    for name, text in {"compose.yml": COMPOSE, "start.sh": SCRIPT, "README.md": RENDERED}.items():
+        (project / name).write_text(text)
+    rendered.write_text(RENDERED)
+    sources = ProjectSources([project / "compose.yml"])
+    edits = sources.trace(rendered, changed, variables)
+    return None if edits is None else {path.name: text for path, text in sources.edited(edits).items()}
+
+
+def test_a_literal_line_is_changed_in_its_script_with_that_indentation(tmp_path: Path) -> None:
+    changed = RENDERED.replace("loop_wait: 10", "loop_wait: 5")
+    assert traced(tmp_path, changed, {}) == {"start.sh": SCRIPT.replace("loop_wait: 10", "loop_wait: 5")}
+
+
+def test_a_new_line_may_follow_one_that_holds_a_variable(tmp_path: Path) -> None:
+    changed = RENDERED.replace("ttl: 30\n", "ttl: 30\n    synchronous_mode: true\n")
+    expected = SCRIPT.replace("_TTL\n", "_TTL\n      synchronous_mode: true\n")
+    assert traced(tmp_path, changed, {}) == {"start.sh": expected}
+
+
+def test_a_value_from_a_variable_is_changed_in_the_compose_file(tmp_path: Path) -> None:
+    edited = traced(tmp_path, RENDERED.replace("ttl: 30", "ttl: 20"), {"SHOP_TTL": "30", "OTHER": "30"})
+    assert edited == {"compose.yml": COMPOSE.replace("SHOP_TTL: 30", "SHOP_TTL: 20")}
+
+
+def test_a_value_without_a_source_is_not_traced(tmp_path: Path) -> None:
+    assert traced(tmp_path, RENDERED.replace("ttl: 30", "ttl: 20"), {"OTHER": "30"}) is None

@@ -1,0 +1,94 @@
+"""``assess --in-place`` refuses what it cannot honour, and aims each failure at the cluster as it is now."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from program import outlast_in_process
+from sound_files import write
+
+from outlast.config import load_cluster
+from outlast.plugins.attached._assess.drills import for_attached, harshness, on_lab
+from outlast.plugins.attached._assess.in_place import _is_safe
+from outlast.plugins.attached._assess.reading import _digest_of_files
+from outlast.systems.registry import system
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("staging --in-place", "no terminal"),
+        ("staging --in-place --yes", "staging is not the name of an attached cluster"),
+        ("patroni --in-place --dry-run", "patroni is not the name of an attached cluster"),
+        ("staging patroni.yml --in-place --yes", "only the name of one attached cluster"),
+        ("staging --yes", "requires --in-place"),
+        ("staging --resume", "requires --in-place"),
+        ("staging --in-place --review-only", "cannot be combined with --review-only"),
+        *(
+            (f"staging --in-place --yes {option}", f"{option.split()[0]}: cannot be combined with --in-place")
+            for option in (
+                "--jobs 2",
+                "--set sync=on",
+                "--bin postgres=/usr",
+                "--translate",
+                "--profile fast",
+            )
+        ),
+    ],
+)
+def test_a_command_that_cannot_be_honoured_is_refused(arguments, message):
+    done = outlast_in_process("assess", *arguments.split())
+    assert done.code == 64
+    assert message in " ".join(done.err.split())
+
+
+def failures_of(*settings):
+    spec = load_cluster("patroni", settings)
+    names = [node.name for node in spec.nodes]
+    return names, {failure.drill.name: failure for failure in system("patroni").failures(spec)}
+
+
+def test_switchovers_start_from_the_primary_of_the_moment_and_return_to_it():
+    hosts, failures = failures_of("sync=off")
+    drill = on_lab(failures["switchover"].drill, dict(zip(hosts, "abc", strict=True)), "a", "c")
+    assert [step.params["to"] for step in drill.timeline] == ["b", "a", "c"]
+
+
+def test_no_failover_is_forced_on_a_synchronous_cluster():
+    _, failures = failures_of("sync=on")
+    drill = for_attached(failures["switchover"], {}).drill
+    assert [(step.action, step.params) for step in drill.timeline] == [("switchover", {})] * 2
+    assert drill.checks["leader_changes"] == 2
+
+
+def test_the_safe_failures_run_from_the_gentlest_to_the_harshest():
+    _, failures = failures_of("sync=off")
+    order = [failure.drill.name for failure in sorted(failures.values(), key=harshness) if _is_safe(failure)]
+    expected = ["network-blip", "switchover", "primary-power-off", "primary-partition"]
+    assert [name for name in order if name in expected] == expected
+    assert {"crash-loop", "stale-node-boots-first", "second-failover", "network-flaps"}.isdisjoint(order)
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "differs"),
+    [
+        ("db1/etc/patroni.yml", f"# new\npassword: pw{'b' * 30}\n", False),
+        ("db1/data/postgresql.auto.conf", "primary_conninfo = 'host=db2'\n", False),
+        ("db1/data/postgresql.conf", "# It will be overwritten by Patroni!\nrestore_command = 'x'\n", False),
+        ("versions.txt", "db2 etcd: 3.4\ndb1 etcd: 3.4\n", False),
+        ("versions.txt", "db1 etcd: 3.5\ndb2 etcd: 3.4\n", True),
+        ("patroni-live.yml", "ttl: 20\n", True),
+        ("db1/etc/systemd/system/pgbouncer.service.d/restart.conf", "[Service]\nRestart=always\n", True),
+    ],
+)
+def test_a_failover_or_a_new_copy_is_not_a_change_of_configuration(path, text, differs, tmp_path: Path):
+    files = {
+        "db1/etc/patroni.yml": f"password: pw{'a' * 30}\n",
+        "versions.txt": "db1 etcd: 3.4\ndb2 etcd: 3.4\n",
+        "patroni-live.yml": "ttl: 30\n",
+    }
+    write(tmp_path, files)
+    before = _digest_of_files(tmp_path)
+    write(tmp_path, {path: text})
+    assert (_digest_of_files(tmp_path) != before) is differs
