@@ -8,9 +8,11 @@ from pathlib import Path
 import pytest
 from pydantic import ValidationError
 
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, HostError
 from outlast.hosts.attached.transport import MachineAccess
+from outlast.plugins.attached._ssh import secrets
 from outlast.plugins.attached._ssh.discovery import hosts_in
+from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.attachment import read_file, write_file
 from outlast.plugins.attached.spec import OBSERVED, AttachedHost, AttachedNode, AttachedSpec
 
@@ -66,3 +68,24 @@ def test_a_new_observation_keeps_only_the_shared_entries_that_the_user_wrote() -
 def test_the_file_keeps_a_program_that_has_no_unit(tmp_path: Path) -> None:
     write_file(tmp_path / "staging.yaml", SPEC)
     assert read_file(tmp_path / "staging.yaml") == SPEC
+
+
+async def test_a_node_that_was_down_is_asked_for_its_certificate_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    up, asked = {"db1"}, []
+
+    async def read_node(access: MachineAccess, _unit: str) -> secrets._NodeSecrets:
+        asked.append(access.via)
+        if access.via not in up:
+            raise HostError("Patroni is not running")
+        return secrets._NodeSecrets(("postgres", ""), ("api", "Canary"), certificate="")
+
+    monkeypatch.setattr(secrets, "_read_node", read_node)
+    monkeypatch.setattr(secrets, "_ASK_AGAIN_S", 0)
+    hosts = secrets.HostSecrets(((MachineAccess("db1"), ""), (MachineAccess("db2"), "")), ApiTls())
+    assert await hosts.login() == ("api", "Canary")
+    up.add("db2")
+    await hosts.context()
+    await hosts.context()
+    assert asked == ["db1", "db2", "db2"]

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from outlast.plugins._deployment.log_text import CHARS_MAX, clean, message_of
 from outlast.plugins.kubernetes import log_file
 from outlast.plugins.kubernetes.events import events_since, time_ns
 from outlast.plugins.kubernetes.log_file import LINES_PER_S_MAX, PodLogFile
-from outlast.plugins.kubernetes.log_text import CHARS_MAX, clean, message_of
 from outlast.units import NS_PER_S
 
 

@@ -133,7 +133,8 @@ def log_sources(which: str) -> tuple[list[str], list[str]]:
         with contextlib.suppress(OSError):
             if "log" in path.lower() and Path(path).is_file():
                 flags = (link.parent.with_name("fdinfo") / link.name).read_text().split()[3]
-                if int(flags, 8) & os.O_APPEND:
+                # With log_truncate_on_rotation, PostgreSQL opens each later file without O_APPEND.
+                if int(flags, 8) & (os.O_APPEND | (os.O_WRONLY if path.endswith(".log") else 0)):
                     files.add(path)
     return sorted(units - {""}), sorted(files)
 

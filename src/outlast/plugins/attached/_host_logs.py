@@ -21,10 +21,10 @@ from outlast.errors import HostError
 from outlast.history.history import Said
 from outlast.hosts.attached.remote_agent import LOG_BYTES
 from outlast.hosts.attached.transport import DOCKER
+from outlast.plugins._deployment.log_text import clean, message_of
 from outlast.plugins.attached._units import HostUnits
 from outlast.plugins.attached.machines import HERE, Machines
 from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.kubernetes.log_text import clean, message_of
 from outlast.systems.remote import CollectedLogs
 from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
@@ -33,7 +33,9 @@ TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0
 """Some rules ask for the last line before the run."""
 _ZONE_STEP_S: Final = 900
-_JOURNAL_LINE: Final = re.compile(r"(?P<at>\d+\.\d+) \S+ (?P<program>[^\s\[:]+)(?:\[\d+\])?: (?P<text>.*)")
+_JOURNAL_LINE: Final = re.compile(
+    r"(?P<at>\d+\.\d+) \S+ (?P<program>[^\s\[:]+)(?:\[(?P<pid>\d+)\])?: (?P<text>.*)"
+)
 _LOCAL_TIME: Final = re.compile(
     r"\[?(?P<at>\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?)(?:Z|[+-][\d:]+| (?:[A-Z]{2,5}|[+-]\d+)(?=[ ,]))?[\]:]* *"
 )
@@ -46,8 +48,12 @@ _UNIT_STATES: Final = {
 """systemd's messages, and the words that the log rules know for them."""
 _QUOTES_SQL: Final = re.compile(
     r"\b(?:STATEMENT|QUERY|CONTEXT):  |\b(?:statement|execute [^:]*|[Pp]arameters): "
+    r"|\bDETAIL:  (?:Key \(|Failing row|Failed process was running|Process \d+)|\b(?:plan:|Query Text:)"
 )
 """Such a line may hold an application's data."""
+_SEVERITY: Final = re.compile(
+    r"\b(?:DEBUG\d?|INFO|NOTICE|WARNING|ERROR|LOG|FATAL|PANIC|CRITICAL|DETAIL|HINT):"
+)
 
 _Line = tuple[float, str, str]
 """The time on the machine's clock, the name of the log, and the text."""
@@ -181,8 +187,13 @@ class HostLogs:
 
 
 def _journal_lines(text: str, unit: str, log: str) -> Iterator[_Line]:
+    quoting: set[str] = set()  # each further line of a statement is an entry of its own
     for found in filter(None, map(_JOURNAL_LINE.match, text.splitlines())):
         at_s, message = float(found["at"]), found["text"]
+        if _QUOTES_SQL.search(message) or (found["pid"] in quoting and not _SEVERITY.search(message)):
+            quoting.add(found["pid"])
+            continue
+        quoting.discard(found["pid"])
         if found["program"] != "systemd":
             yield at_s, log, message_of(message)
             continue

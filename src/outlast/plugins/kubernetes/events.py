@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from outlast.history.history import Said
-from outlast.plugins.kubernetes.log_text import clean
+from outlast.plugins._deployment.log_text import clean
 from outlast.units import NS_PER_S
 
 _STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})

@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+from outlast.plugins._deployment.log_text import clean, message_of
 from outlast.plugins.kubernetes.events import time_ns
-from outlast.plugins.kubernetes.log_text import clean, message_of
 from outlast.run.node_logs import end_of
 from outlast.units import NS_PER_S
 

@@ -12,6 +12,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
+from outlast.clock import now_ns, seconds_between
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.agent import syscalls
 from outlast.hosts.attached.transport import MachineAccess
@@ -20,6 +21,7 @@ from outlast.timeout_scaling import scaled
 
 _STRAGGLERS_S: Final = 3.0
 """How long to wait for the other hosts once one has answered. A host may be down."""
+_ASK_AGAIN_S: Final = 30.0
 _FIRST_CERTIFICATE: Final = "record fact pem; sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{p;/END/q}' \"$1\""
 
 
@@ -40,7 +42,8 @@ class HostSecrets:
 
     def __init__(self, nodes: tuple[tuple[MachineAccess, str], ...], tls: ApiTls) -> None:
         self._nodes, self._tls = nodes, tls
-        self._found: list[_NodeSecrets] = []
+        self._found: dict[tuple[MachineAccess, str], _NodeSecrets] = {}
+        self._read_ns = 0
 
     @property
     def passfile(self) -> str:
@@ -67,7 +70,9 @@ class HostSecrets:
         if self._tls.ca or "PATRONI_CTL_CACERT" in os.environ:
             return None
         try:
-            certificates = "".join(node.certificate for node in await self._read())
+            # A node that was down or slow must not stay untrusted for the rest of an assessment.
+            is_old = seconds_between(self._read_ns, now_ns()) > _ASK_AGAIN_S
+            certificates = "".join(node.certificate for node in await self._read(ask_again=is_old))
         except UnavailableError as error:
             raise ConnectionError(error.message) from None
         if not certificates:
@@ -91,29 +96,36 @@ class HostSecrets:
         os.fchmod(descriptor, 0o600)
         return descriptor
 
-    async def _read(self) -> list[_NodeSecrets]:
-        if self._found:
-            return self._found
-        tasks = [asyncio.create_task(_read_node(*node)) for node in self._nodes]
-        found, errors = [], []
+    async def _read(self, *, ask_again: bool = False) -> list[_NodeSecrets]:
+        """Return the secrets of at least one node. ask_again: also try the nodes that have not answered yet."""
+        if self._found and not ask_again:
+            return list(self._found.values())
+        errors = []
+
+        async def read(node: tuple[MachineAccess, str]) -> None:
+            try:
+                self._found[node] = await _read_node(*node)
+            except HostError as error:
+                errors.append(error.message)
+
+        tasks = [asyncio.create_task(read(node)) for node in self._nodes if node not in self._found]
         try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(None) as deadline:  # each script has a timeout of its own
-                    for finished in asyncio.as_completed(tasks):
-                        try:
-                            found.append(await finished)
-                        except HostError as error:
-                            errors.append(error.message)
-                        else:
-                            deadline.reschedule(asyncio.get_running_loop().time() + scaled(_STRAGGLERS_S))
+            pending = set(tasks)
+            while pending and not self._found:  # each script has a timeout of its own
+                _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+            if pending:
+                await asyncio.wait(pending, timeout=scaled(_STRAGGLERS_S))
         finally:
             for task in tasks:
                 task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-        if not found:
+            ends = await asyncio.gather(*tasks, return_exceptions=True)
+        for end in ends:
+            if isinstance(end, Exception):
+                raise end
+        self._read_ns = now_ns()
+        if not self._found:
             raise UnavailableError(f"cannot read Patroni's logins on any node: {'; '.join(errors)}")
-        self._found = found
-        return found
+        return list(self._found.values())
 
 
 async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:

@@ -11,6 +11,7 @@ from typing import Any, Final
 from outlast.plugins._deployment.facts.clients import HTTP_GET, parsed
 from outlast.plugins._deployment.facts.managers import etcd_access
 from outlast.plugins._deployment.facts.services import LiveService
+from outlast.plugins._deployment.model.keepalived import keepalived_of
 from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
 from outlast.plugins._deployment.model.pgpool import PgpoolInstance
 from outlast.plugins._deployment.remote import printable
@@ -121,8 +122,14 @@ def _other_routes(site: ObservedSite, host: SiteHost, reasons: dict[str, str]) -
         return f"its addresses lead to {behind[0]}, which is shared"
     used = {site.stack.address_of(name) for name in re.split("[=, ]", entry_of(site.stack))}
     used |= {listener.address for process in host.live.facts.processes for listener in process.listeners}
-    for address, holders in site.virtual_addresses.items():
-        if host.files.name in holders and address not in used:
+    held = [address for address, holders in site.virtual_addresses.items() if host.files.name in holders]
+    for service in services_of(host.files):
+        if service.program == "keepalived":  # with its IPv6 addresses
+            held += [
+                address for instance in keepalived_of(service).instances for address in instance.addresses
+            ]
+    for address in held:
+        if address not in used:
             return f"it may hold {address}, and nothing shows that this cluster's clients use that address"
     return ""
 
@@ -160,7 +167,9 @@ async def _etcd_keys(etcd: LiveService, prefix: str) -> list[str] | None:
     before, after, old = (
         parsed(records["page"].get(page)) if records else None for page in ("before", "after", "v2")
     )
-    if not dig(before, "header") or not dig(after, "header") or dig(old, "errorCode"):
+    # A timeout or a login must not look like an empty store. Without the API v2, etcd answers with 404.
+    lacks_v2 = records and "not found" in records["page"].get("v2", "")[:100].lower()
+    if not dig(before, "header") or not dig(after, "header") or not (dig(old, "node") or lacks_v2):
         return None
     listed = [*(dig(before, "kvs") or ()), *(dig(after, "kvs") or ())]
     keys = [base64.b64decode(entry["key"]).decode(errors="replace") for entry in listed]

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import combinations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -160,7 +161,28 @@ def _find_patroni_nodes(hosts: Sequence[SiteHost]) -> bool:
                     f"{host.files.name} runs several nodes of the cluster", hint="attach it by its DSN"
                 )
             host.patroni, host.port = service, local_config(service).port
+    _require_one_cluster([host for host in hosts if host.patroni])
     return True
+
+
+def _require_one_cluster(nodes: Sequence[SiteHost]) -> None:
+    """A playbook often gives staging and production the same scope, each in its own DCS. Raises ClusterError."""
+    for first, second in combinations(nodes, 2):
+        managers = [node.live.facts.manager for node in (first, second)]
+        members = [set(manager.members) for manager in managers if manager and manager.members]
+        # A host with a second server may have reported that one.
+        servers = [node.live.facts.server for node in (first, second)]
+        identifiers = {
+            server.system_identifier
+            for node, server in zip((first, second), servers, strict=True)
+            if server and server.port == node.port
+        }
+        if len(identifiers) > 1 or (len(members) > 1 and members[0].isdisjoint(members[1])):
+            raise ClusterError(
+                f"{first.live.access.via} and {second.live.access.via} have the same Patroni scope, "
+                "but belong to different clusters",
+                hint="name only the hosts of one cluster",
+            )
 
 
 def _find_plain_nodes(hosts: Sequence[SiteHost]) -> None:

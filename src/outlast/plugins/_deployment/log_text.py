@@ -1,4 +1,4 @@
-"""Normalises a pod's log line for storage: a single plain line, without its own timestamp and without secrets."""
+"""Normalises a log line for storage: a single plain line, without its own timestamp and without secrets."""
 
 from __future__ import annotations
 
