@@ -179,6 +179,18 @@ def test_a_failure_quotes_its_cause_and_leaves_nothing(file: Path, path: str, te
     assert "no such" not in docker("ps", "--all", "--no-trunc", "--format={{.Command}}")
 
 
+def test_a_lookup_does_not_wait_for_a_resolver_that_is_out_of_reach(file: Path) -> None:
+    project = ScratchProject.plan([file])
+    try:
+        asyncio.run(project.start())
+        db = f"{project.name}-db-1"
+        gateway = inside(db, "hostname -i").rpartition(".")[0] + ".1"
+        assert inside(db, "timeout 4 getent hosts unknown; echo $?") == "2"
+        assert inside(db, f"timeout 4 getent hosts {gateway}").split() == [gateway, "gateway-0.invalid"]
+    finally:
+        asyncio.run(project.remove())
+
+
 def test_a_malformed_file_of_variables_is_not_quoted(file: Path) -> None:
     file.with_name(".env").write_text('A=1\nPASSWORD="canary\nB=canary\n')
     with pytest.raises(ConfigError, match=r"\.env: line \d") as raised:

@@ -13,9 +13,9 @@ import pytest
 
 from outlast.errors import ConfigError
 from outlast.plugins.compose._scratch import project_files
-from outlast.plugins.compose._scratch.isolation import IsolatedModel
+from outlast.plugins.compose._scratch.isolation import IsolatedModel, name_gateways
 from outlast.plugins.compose._scratch.isolation_subnets import place_subnets
-from outlast.plugins.compose._scratch.project_files import FileCopy, below, write_overlay
+from outlast.plugins.compose._scratch.project_files import CopiedPaths, below, write_overlay
 
 NAME = "outlast-0123abcd"
 ROOT = Path("/lab/copy")
@@ -33,7 +33,7 @@ def model(db: dict[str, Any] | None = None, **sections: Any) -> dict[str, Any]:
 
 def isolated(resolved: dict[str, Any], **options: Any) -> IsolatedModel:
     before = copy.deepcopy(resolved)
-    result = IsolatedModel(resolved, NAME, FileCopy(ROOT), **options)
+    result = IsolatedModel(resolved, NAME, CopiedPaths(ROOT), **options)
     assert resolved == before
     return result
 
@@ -157,6 +157,14 @@ def test_there_is_no_route_out_unless_the_user_asks() -> None:
     assert "internal" not in isolated(model(), allow_network=True).model["networks"]["default"]
 
 
+def test_the_resolver_keeps_the_users_options_and_hosts() -> None:
+    stated = {"dns_opt": ["ndots:3"], "dns_search": ["shop"], "extra_hosts": ["old=10.0.0.9"]}
+    result = isolated(model(stated)).model
+    name_gateways(result, {"default": "10.0.0.1", "other": "10.1.0.1"})
+    expected = stated | {"extra_hosts": ["old=10.0.0.9", "gateway-0.invalid:10.0.0.1"]}
+    assert {key: result["services"]["db"][key] for key in stated} == expected
+
+
 def test_a_route_out_must_not_lead_to_the_users_published_ports() -> None:
     resolved = model({"ports": [{"target": 5432}], "extra_hosts": ["host.docker.internal=host-gateway"]})
     assert refused(isolated(resolved)) == []
@@ -193,7 +201,7 @@ def test_a_socket_is_refused_even_if_it_is_read_only(tmp_path: Path, monkeypatch
 
 
 def test_a_copy_keeps_modes_and_links_and_leaves_out_the_clusters_data(tmp_path: Path) -> None:
-    top, files = tmp_path / "shop", FileCopy(tmp_path / "copy")
+    top, files = tmp_path / "shop", CopiedPaths(tmp_path / "copy")
     for path in (
         "start.sh",
         "patroni.yml",
@@ -220,7 +228,7 @@ def test_a_copy_keeps_modes_and_links_and_leaves_out_the_clusters_data(tmp_path:
 def test_too_large_a_mount_is_refused(tmp_path: Path) -> None:
     with (tmp_path / "dump").open("wb") as sparse:
         sparse.truncate(project_files.COPY_MAX_BYTES + 1)
-    files = FileCopy(ROOT)
+    files = CopiedPaths(ROOT)
     files.add(tmp_path / "dump")
     with pytest.raises(ConfigError, match="dump: too large to copy"):
         files.scan()

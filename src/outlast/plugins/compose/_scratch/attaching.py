@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
-from dataclasses import asdict
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +15,7 @@ from outlast.clusters.lookup import lab_folder
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, ConfigError
 from outlast.files import write_atomic
+from outlast.history._lab_differences import LabDifference
 from outlast.plugins._stack.client_path import entry_addresses
 from outlast.plugins._stack.entry import listeners_of
 from outlast.plugins._stack.reader import describe, stack_of
@@ -23,8 +24,10 @@ from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached._containers.machines import ClusterContainer
 from outlast.plugins.attached.attachment import attach
-from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec
+from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
+from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
 from outlast.plugins.compose._scratch.joining import JoinedCluster, Login, NotJoinedError, log_in
+from outlast.plugins.compose._scratch.project import ScratchProject
 from outlast.plugins.compose._scratch.running_files import COMMAND_LINE, UNITS
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 from outlast.systems import credentials
@@ -35,40 +38,57 @@ _ENTRY_TIMEOUT_S: Final = 90.0
 
 
 def deployed_spec(
-    name: str, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
+    project: ScratchProject, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
 ) -> ClusterSpec:
     """Return the cluster whose files are below ``top``. entry: the user's, or "". Raises ConfigError."""
-    document = describe([str(top)]) | {"name": name, "differences": []}
+    document = describe([str(top)]) | {"name": as_name(project.files[0].parent.name), "differences": []}
     of_units = [
         item.rule
         for item in review_files([str(top)])
         if f"{UNITS}/" in item.file and (item.line != COMMAND_LINE or item.rule.startswith("unit-"))
     ]
     stated = {
-        "entry": entry or _application_entry(ClusterSpec(**document), found),
+        "entry": entry or _application_entry(ClusterSpec(**document), found, project.resolved),
         "ignore": [*ignore, *of_units],
     }
     spec = ClusterSpec(**document | {"stack": document["stack"] | stated})
     if reason := system(SYSTEM).illegal(spec):
         raise ConfigError(reason, key="--set")
-    return spec
+    return replace(spec, differences=(*project.differences, *_left_out(found, project.files[0])))
 
 
-def _application_entry(spec: ClusterSpec, found: JoinedCluster) -> str:
-    """Return the outermost proxy, unless the project's other containers are all given the same other one."""
+def _left_out(found: JoinedCluster, file: Path) -> Iterator[LabDifference]:
+    """Yield each container that may be a node or a proxy which has not joined. The rest must not pass for the whole."""
+    for other in found.others:
+        if other.resembles(found.members):
+            reason = (
+                "its server is not a copy of the primary" if other.programs else "it runs no known program"
+            )
+            yield LabDifference(
+                file=str(file),
+                yours=f"{other.host}, whose name or image suggests a part of the cluster",
+                lab=f"the cluster is tested without it, because {reason}",
+            )
+
+
+def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeModel) -> str:
+    """Return the proxy that the other containers' variables name, or else the published one, or else the outermost."""
+    facts, usual = facts_of(spec), entry_addresses(spec)
+    proxies = {(listener.service.host.name, listener.port) for listener in listeners_of(stack_of(spec))}
     texts = [
         " ".join(other.environment.values()) for other in found.others if "exporter" not in other.service
     ]
     words = [set(re.findall(r"[\w.-]+", text)) for text in texts]
-    named = {
-        (listener.service.host.name, listener.port)
-        for listener in listeners_of(stack_of(spec))
-        if any({listener.service.host.name, str(listener.port)} <= own for own in words)
+    named = {(host, port) for host, port in proxies if any({host, str(port)} <= own for own in words)}
+    published = {
+        (member.host, port["target"])
+        for member in found.members
+        for port in model["services"][member.service].get("ports", ())
     }
-    usual = entry_addresses(spec)
-    if len(named) != 1 or any((facts_of(spec)["names"][host], port) in usual for host, port in named):
-        return facts_of(spec)["entry"]
-    return "host={} port={}".format(*named.pop())
+    hinted = named or proxies & published
+    if len(hinted) != 1 or any((facts["names"][host], port) in usual for host, port in hinted):
+        return facts["entry"]
+    return "host={} port={}".format(*hinted.pop())
 
 
 async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: ClusterSpec) -> None:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
 from outlast.hosts.docker._scratch import bridge_prefix
 from outlast.hosts.docker.compose import PROJECT
 from outlast.plugins.compose._scratch.isolation_keys import ComposeModel, refused_keys
-from outlast.plugins.compose._scratch.project_files import FileCopy, uncopyable_reason
+from outlast.plugins.compose._scratch.project_files import CopiedPaths, uncopyable_reason
 
 _HARMLESS_DEVICES: Final = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom")
 _BRIDGE_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")
@@ -36,7 +36,7 @@ class IsolatedModel:
         self,
         resolved: ComposeModel,
         name: str,
-        files: FileCopy,
+        files: CopiedPaths,
         *,
         allow_network: bool = False,
         moved: Collection[str] = (),
@@ -51,6 +51,8 @@ class IsolatedModel:
             self._isolate_names(key, service)
             self._isolate_outputs(key, service)
             self._isolate_mounts(key, service)
+            if not allow_network and "networks" in service:
+                _refuse_unknown_names(service)
         for key, network in self.model.get("networks", {}).items():
             self._isolate_network(key, network, allow_network=allow_network)
         for key in moved:
@@ -171,6 +173,34 @@ class IsolatedModel:
             self._note("external storage", "uses a local volume", key)
         self._note("volumes", "starts with empty ones, without the settings stored in yours", key)
         return own
+
+
+def _refuse_unknown_names(service: ComposeModel) -> None:
+    """Make the lookup of an unknown host fail at once, as it does with a route out.
+
+    The resolver of Docker 20 does not answer if it cannot forward a query. With ``ndots``, it forwards no plain name.
+    """
+    options = service.setdefault("dns_opt", [])
+    if not any(option.startswith("ndots:") for option in options):
+        options.append("ndots:1")
+    service.setdefault("dns_search", ["."])
+
+
+def name_gateways(model: ComposeModel, gateways: Mapping[str, str]) -> None:
+    """Add the gateways, by network, to the containers' ``/etc/hosts``.
+
+    Outlast's clients connect from there. A server that looks up their name would otherwise wait for the resolver.
+    """
+    for service in model["services"].values():
+        own = [gateways[network] for network in service.get("networks", ()) if network in gateways]
+        stated = service.get("extra_hosts", [])
+        if isinstance(stated, dict):  # early versions of Compose 2
+            stated = [f"{name}:{address}" for name, address in stated.items()]
+        if own:
+            service["extra_hosts"] = [
+                *stated,
+                *(f"gateway-{at}.invalid:{address}" for at, address in enumerate(own)),
+            ]
 
 
 def path_of(text: str) -> Path:

@@ -8,6 +8,7 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from glob import escape
 from pathlib import Path
 from typing import Any, Final
@@ -35,7 +36,13 @@ _SETTLED_S: Final = 8.0
 """How long the same programs must run. An entrypoint may start the manager some time after the server."""
 _DOUBT_S: Final = 45.0
 """The same, while a container that resembles the cluster's runs none of its programs."""
+_CRASH_LOOP_S: Final = 30.0
+"""How long a container may keep crashing while nothing else starts. It may crash until another one is ready."""
 _LOG_LINES: Final = 12
+_LOG_DELAY_S: Final = 0.1
+"""A last line may be stamped just after its container has ended. Docker waits this long before a restart."""
+_STACK_FRAME: Final = re.compile(r'(?m)^ +File ".*\n(?: {4}.*\n)*|^Traceback .*\n|^\s*\n')
+_HINT: Final = "check that docker compose up works with empty volumes; for a route out, add --allow-network"
 _PASSWORD: Final = re.compile(r"(\w*?)PASS(?:WORD)?(_SUPERUSER)?")
 _IDENTITY: Final = f"SELECT ({SYSTEM_ID}), ({IS_STANDBY}) WHERE current_setting('is_superuser')::bool"
 
@@ -55,14 +62,21 @@ class NotJoinedError(ClusterError):
         secrets = [password for _, password in _environment_logins([self.culprit]) if password]
         log = b""
         with contextlib.suppress(HostError):  # its logging driver keeps none
-            log = await control.docker(self.culprit.name, "logs", tail=_LOG_LINES)
-        lines = [redacted_log(line[:300], secrets) for line in log.decode(errors="replace").splitlines()]
+            log = await control.docker(self.culprit.name, "logs", tail="all", until=self._log_end())
+        text = _STACK_FRAME.sub("", log[-65536:].decode(errors="replace"))
+        lines = [redacted_log(line, secrets)[:300] for line in text.splitlines()[-_LOG_LINES:]]
         quoted = (
             "\n  ".join([f"The log of {self.culprit.host} ends with:", *lines])
             if lines
             else "Its log is empty."
         )
-        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}")
+        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=_HINT)
+
+    def _log_end(self) -> float | None:
+        """Return when a crashing container last ended. What it has logged since then lacks the reason."""
+        if not self.culprit.keeps_crashing:
+            return None
+        return datetime.fromisoformat(self.culprit.details["State"]["FinishedAt"]).timestamp() + _LOG_DELAY_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,13 +115,21 @@ async def wait_until_joined(
     """
     deadline, settled, reported = scaled_deadline_ns(_JOIN_TIMEOUT_S), 0, set[str]()
     last: Mapping[str, Sequence[str]] | None = None
+    containers: list[SurveyedContainer] = []
+    crash_deadline = scaled_deadline_ns(_CRASH_LOOP_S)
     while True:
+        earlier, containers = containers, await survey(project, control, containers)
+        if _steady_programs(containers) - _steady_programs(earlier):
+            crash_deadline = scaled_deadline_ns(_CRASH_LOOP_S)
         try:
-            containers = await survey(project, control)
             _require_programs(containers, expected)
             found = await _joined(containers, control, top)
         except NotJoinedError as error:
-            if error.culprit.has_failed or now_ns() > deadline:
+            culprit = error.culprit
+            if now_ns() > crash_deadline and culprit.has_crashed_since(earlier):
+                message = f"the container of {culprit.host} has ended {culprit.restarts} times"
+                raise await NotJoinedError(message, culprit).with_log(control) from None
+            if culprit.has_ended or now_ns() > deadline:
                 raise await error.with_log(control) from None
             last = None
             if error.message not in reported:
@@ -122,27 +144,48 @@ async def wait_until_joined(
         await asyncio.sleep(2)
 
 
+def _steady_programs(containers: Sequence[SurveyedContainer]) -> set[tuple[str, str]]:
+    """Return the hosts and programs of the containers that have not crashed."""
+    return {
+        (container.host, program)
+        for container in containers
+        if not container.restarts
+        for program in container.programs
+    }
+
+
+def _suspicion(container: SurveyedContainer) -> tuple[bool, bool, int]:
+    """Order containers so that the first is the most likely reason for an incomplete cluster."""
+    return not container.has_ended, not container.keeps_crashing, len(container.programs)
+
+
 def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping[str, Sequence[str]]) -> None:
     """Raise NotJoinedError while a container is still to start a program."""
     members = [container for container in containers if container.programs]
     if all(container.state == "done" for container in containers):
         raise UnavailableError("no container of the project keeps running")
-    for container in sorted(containers, key=lambda container: not container.has_failed):
+    for container in sorted(containers, key=_suspicion):
         programs, wanted = container.programs, list(expected.get(container.host, ()))
         if programs:
             _require_support(container)
         is_twin = container.is_twin_of(members)
         if container.state != "running" and (wanted or is_twin or container.resembles(members)):
             raise NotJoinedError(f"the container of {container.host} is {container.state}", container)
-        wanted += ["postgres"] if programs.keys() & {"patroni", "repmgrd"} else []
+        wanted += ["postgres"] if container.is_node else []
         if lacking := [program for program in wanted if program not in programs]:
             raise NotJoinedError(f"{container.host} has not started {lacking[0]}", container)
         if not programs and is_twin:
             raise NotJoinedError(f"{container.host} is still in its entrypoint", container)
     if not any("postgres" in member.programs for member in members):
         waiting = [container for container in containers if container.state != "done"]
-        culprit = min(waiting, key=lambda container: (not container.has_failed, bool(container.programs)))
-        raise NotJoinedError("no container runs PostgreSQL", culprit)
+        # An application may well have ended for want of its database.
+        servers = [
+            container for container in waiting if container.resembles(members) and not container.programs
+        ]
+        starting = [container for container in waiting if not (container.programs or container.has_ended)]
+        raise NotJoinedError(
+            "no container runs PostgreSQL", min(servers or starting or waiting, key=_suspicion)
+        )
 
 
 def _require_support(member: SurveyedContainer) -> None:

@@ -21,7 +21,6 @@ from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
 from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
 from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import as_name
 from outlast.plugins.compose._scratch.attaching import deployed_spec
 from outlast.plugins.compose._scratch.copies import ProjectCopy
 from outlast.plugins.compose._scratch.fix import ProjectFix, project_fix
@@ -51,10 +50,8 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
         request.progress(f"starting a copy of the project as {project.name}")
         top = copy.folder / "containers"
         found = await copy.start(top, {})
-        spec = deployed_spec(as_name(files[0].resolve().parent.name), found, top, entry, request.ignore)
-        spec = replace(
-            spec, differences=project.differences, accept_differences=request.accept_differences
-        )
+        spec = deployed_spec(project, found, top, entry, request.ignore)
+        spec = replace(spec, accept_differences=request.accept_differences)
         await copy.attach(found, spec)
         await copy.first_primary(found)
         request.progress(f"clients connect to {facts_of(spec)['entry']} (see --set {_ENTRY}...)")

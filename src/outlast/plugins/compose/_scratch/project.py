@@ -7,6 +7,7 @@ import json
 import os
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import ip_network
 from operator import methodcaller
 from pathlib import Path
 from types import MappingProxyType
@@ -20,11 +21,12 @@ from outlast.hosts.attached.lab import AttachedLab
 from outlast.hosts.docker import _scratch
 from outlast.hosts.docker.compose import START_TIMEOUT_S
 from outlast.hosts.docker.daemon import MissingError, ask
-from outlast.plugins.compose._scratch.isolation import IsolatedModel, path_of, text_of
+from outlast.hosts.docker.image import machine_image
+from outlast.plugins.compose._scratch.isolation import IsolatedModel, name_gateways, path_of, text_of
 from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
 from outlast.plugins.compose._scratch.isolation_subnets import place_subnets, subnets_in_use
 from outlast.plugins.compose._scratch.project_commands import require_docker, resolve, run_compose
-from outlast.plugins.compose._scratch.project_files import FileCopy, below, small_texts, write_overlay
+from outlast.plugins.compose._scratch.project_files import CopiedPaths, below, small_texts, write_overlay
 
 UP_TIMEOUT_S: Final = 600.0
 """Compose waits for the health checks that ``depends_on`` names."""
@@ -67,7 +69,7 @@ class ScratchProject:
         paths = [file.parent.resolve() / file.name for file in files]
         resolved, unset = resolve(paths)
         project = cls(paths, resolved, allow_network=allow_network)
-        mounted = FileCopy(project.folder)
+        mounted = CopiedPaths(project.folder)
         refusals = IsolatedModel(resolved, project.name, mounted, allow_network=allow_network).refusals
         inputs = [*mounted.sources, *{path for build in _builds(resolved) for path in _inputs(build)}]
         texts = small_texts(inputs, {*paths, paths[0].with_name(".env")})
@@ -112,6 +114,8 @@ class ScratchProject:
             self._built = None
             await self._compose(isolated.model, ["build"], START_TIMEOUT_S)
             self._built = recipe
+        if not self._allow_network:
+            name_gateways(isolated.model, await self._create_networks(isolated.model))
         await self._compose(isolated.model, ["up", "--detach", "--no-build"], UP_TIMEOUT_S)
 
     async def remove(self) -> None:
@@ -126,8 +130,8 @@ class ScratchProject:
 
     def _isolated(
         self, resolved: ComposeModel, refusals: Sequence[str] = ()
-    ) -> tuple[IsolatedModel, FileCopy]:
-        copy = FileCopy(self.folder / _scratch.FILES / "copy")
+    ) -> tuple[IsolatedModel, CopiedPaths]:
+        copy = CopiedPaths(self.folder / _scratch.FILES / "copy")
         isolated = IsolatedModel(
             resolved, self.name, copy, allow_network=self._allow_network, moved=self._moved
         )
@@ -149,6 +153,24 @@ class ScratchProject:
         prefix = json.dumps(text_of(root)).strip('"')
         resolved: ComposeModel = json.loads(json.dumps(model).replace(prefix, ""))
         return resolved
+
+    async def _create_networks(self, model: ComposeModel) -> dict[str, str]:
+        """Create the networks before the containers, and return the IPv4 gateway of each."""
+        used = sorted({key for service in model["services"].values() for key in service.get("networks", ())})
+        if not used:
+            return {}
+        # Compose creates a network only for a container.
+        user = {"image": await machine_image(), "command": ["true"], "networks": used}
+        only_networks = {"name": self.name, "networks": model["networks"], "services": {"networks": user}}
+        await self._compose(only_networks, ["create"], UP_TIMEOUT_S)
+        await self._compose(only_networks, ["rm", "--force"], UP_TIMEOUT_S)
+        gateways: dict[str, str] = {}
+        for key in used:
+            name = model["networks"][key]["name"]
+            for pool in (await ask(name, methodcaller("inspect_network", name)))["IPAM"]["Config"]:
+                if (subnet := ip_network(pool.get("IPRange") or pool["Subnet"], strict=False)).version == 4:
+                    gateways.setdefault(key, pool.get("Gateway") or str(subnet[1]))
+        return gateways
 
     async def _pull_missing(self, model: ComposeModel) -> None:
         """Pull only the images that the daemon lacks, so that no existing tag moves."""
@@ -188,7 +210,7 @@ def _inputs(build: ComposeModel) -> list[Path]:
 
 
 def _copy_edited_builds(
-    model: ComposeModel, copy: FileCopy, edits: Mapping[Path, bytes]
+    model: ComposeModel, copy: CopiedPaths, edits: Mapping[Path, bytes]
 ) -> dict[Path, bytes]:
     """Point each build that has an edited file at a copy of its inputs. Return those edits."""
     used: dict[Path, bytes] = {}
@@ -210,7 +232,7 @@ def _copy_edited_builds(
 
 
 def _differences(
-    files: Sequence[Path], isolated: IsolatedModel, copy: FileCopy, unset: Sequence[str]
+    files: Sequence[Path], isolated: IsolatedModel, copy: CopiedPaths, unset: Sequence[str]
 ) -> Iterator[LabDifference]:
     first = files[0]
     changes = [(f"{key} ({', '.join(names)})", instead) for (key, instead), names in isolated.changes.items()]

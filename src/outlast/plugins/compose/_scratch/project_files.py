@@ -41,7 +41,7 @@ def uncopyable_reason(path: Path) -> str:
     return "" if stat.S_ISREG(mode) or stat.S_ISDIR(mode) else "is a socket, a pipe or a device"
 
 
-class FileCopy:
+class CopiedPaths:
     """Copies of some paths, each at its absolute path below ``root``, so that nested mounts stay nested.
 
     A cluster's data is left out: a copy of a running server's files is torn, and would not match the empty volumes.

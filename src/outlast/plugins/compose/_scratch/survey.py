@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import methodcaller
+from pathlib import PurePosixPath
 from typing import Any, Final
 
 from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
@@ -14,9 +15,11 @@ from outlast.hosts.docker.daemon import ask
 from outlast.plugins.attached._containers.programs import PROGRAMS, main_processes
 from outlast.plugins.attached.spec import as_name
 
-_RESTARTS_MAX: Final = 10
+_MANAGERS: Final = ("patroni", "repmgrd")
+_CRASHES_MIN: Final = 3
+_ONLY_PRINTS: Final = re.compile(r"--(validate|generate|version|help)")
 _NAMES_PROGRAM: Final = re.compile("|".join(PROGRAMS))
-_ONLY_WATCHES: Final = re.compile(r"exporter|admin|backup|monitor|keeper(?<!zookeeper)")
+_ONLY_WATCHES: Final = re.compile(r"exporter|admin|backup|monitor|client|psql|bench|keeper(?<!zookeeper)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,11 +30,13 @@ class SurveyedContainer:
         details: What ``docker inspect`` prints.
         layers: Those of its image. Images that were built from one Dockerfile share them.
         programs: The main process of each program of a cluster that it runs.
+        is_node: Whether its command is a cluster manager, or it has been seen to run one.
     """
 
     details: Any = field(repr=False)
     layers: tuple[str, ...]
     programs: dict[str, ContainerProcess]
+    is_node: bool = False
 
     @property
     def name(self) -> str:
@@ -72,19 +77,37 @@ class SurveyedContainer:
 
     @property
     def state(self) -> str:
-        """Docker's word for its state, or ``done`` if it has exited without an error."""
+        """Docker's word for its state, or ``done`` for a job that has succeeded.
+
+        A node is never done: Patroni exits with 0 after a failed bootstrap.
+        """
         state = self.details["State"]
-        return "done" if (state["Status"], state["ExitCode"]) == ("exited", 0) else str(state["Status"])
+        has_succeeded = (state["Status"], state["ExitCode"]) == ("exited", 0)
+        return "done" if has_succeeded and not self.is_node else str(state["Status"])
 
     @property
-    def has_failed(self) -> bool:
-        """Whether it is down, and unlikely to come up by itself."""
-        keeps_crashing = self.state == "restarting" and self.details["RestartCount"] >= _RESTARTS_MAX
-        return keeps_crashing or self.state in ("exited", "done", "dead")
+    def restarts(self) -> int:
+        return int(self.details["RestartCount"])
+
+    @property
+    def keeps_crashing(self) -> bool:
+        return self.restarts >= _CRASHES_MIN
+
+    def has_crashed_since(self, earlier: Sequence[SurveyedContainer]) -> bool:
+        """Return whether it keeps crashing, and has done so again since an earlier survey."""
+        is_newer = any(old.name == self.name and old.restarts < self.restarts for old in earlier)
+        return self.keeps_crashing and (is_newer or self.state == "restarting")
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it is down, and Docker will not start it again."""
+        return self.state in ("exited", "done", "dead")
 
     def resembles(self, members: Sequence[SurveyedContainer]) -> bool:
         """Return whether its image or its name suggests that it belongs to the cluster."""
         label = f"{self.service} {self.details['Config']['Image'].rpartition('/')[2]}"
+        if self.is_node:
+            return True
         if self.state == "done" or _ONLY_WATCHES.search(self.service):
             return False
         return any(self.layers == member.layers for member in members) or bool(_NAMES_PROGRAM.search(label))
@@ -98,13 +121,25 @@ class SurveyedContainer:
         return self.layers, self.details["Path"], self.details["Args"]
 
 
-async def survey(project: str, control: ProjectControl) -> list[SurveyedContainer]:
-    """Return a project's containers, sorted by their names."""
+async def survey(
+    project: str, control: ProjectControl, earlier: Sequence[SurveyedContainer] = ()
+) -> list[SurveyedContainer]:
+    """Return a project's containers, sorted by their names. earlier: the previous result."""
+    nodes = {container.details["Id"] for container in earlier if container.is_node}
     wanted = {"label": [f"{PROJECT}={project}", "com.docker.compose.oneoff=False"]}
     found = []
     for listed in await ask(f"project {project}", methodcaller("containers", all=True, filters=wanted)):
         details = await control.inspect(listed["Id"])
         image = await control.docker(details["Image"], "inspect_image")
         programs = main_processes(await control.processes(listed["Id"]))
-        found.append(SurveyedContainer(details, tuple(image["RootFS"]["Layers"]), programs))
+        is_node = listed["Id"] in nodes or _runs_manager(details, programs)
+        found.append(SurveyedContainer(details, tuple(image["RootFS"]["Layers"]), programs, is_node))
     return sorted(found, key=lambda container: container.host)
+
+
+def _runs_manager(details: Any, programs: Mapping[str, ContainerProcess]) -> bool:
+    """Return whether a container's command or one of its processes is a manager that is meant to keep running."""
+    commands = [process.argv for program, process in programs.items() if program in _MANAGERS]
+    if PurePosixPath(details["Path"]).name in _MANAGERS:
+        commands.append(details["Args"])
+    return any(not any(map(_ONLY_PRINTS.match, command)) for command in commands)

@@ -1,0 +1,100 @@
+"""A copy whose cluster is incomplete is blamed on the right container, and is never tested as a smaller cluster."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from outlast.errors import ClusterError
+from outlast.hosts.docker._project_control import ContainerProcess
+from outlast.plugins.compose._scratch import joining, survey
+from outlast.plugins.compose._scratch.attaching import _left_out
+from outlast.plugins.compose._scratch.joining import JoinedCluster, wait_until_joined
+from outlast.plugins.compose._scratch.survey import SurveyedContainer
+
+TRACEBACK = (
+    "initdb: error: no such locale\nTraceback (most recent call last):\n" + '  File "a.py"\n    call()\n' * 20
+)
+
+
+def details(service: str, status: str = "running", code: int = 0, **more: Any) -> dict[str, Any]:
+    return {
+        "Id": service,
+        "Name": service,
+        "Image": service,
+        "Path": "/start.sh",
+        "Args": [],
+        "RestartCount": 0,
+        "Config": {"Image": "own", "Env": [], "Labels": {"com.docker.compose.service": service}},
+        "State": {"Status": status, "ExitCode": code, "FinishedAt": "2026-01-01T00:00:00.123456789Z"},
+        "HostConfig": {"NetworkMode": "default"},
+        "NetworkSettings": {"Networks": {}},
+    } | more
+
+
+class ScriptedProject:
+    """Answers each survey with the next step. A step has each container's details and program."""
+
+    def __init__(self, steps: list[list[tuple[dict[str, Any], str]]]) -> None:
+        self._steps = iter(steps)
+
+    async def listed(self, *_arguments: object) -> list[dict[str, Any]]:
+        self._step = {own["Id"]: (own, program) for own, program in next(self._steps)}
+        return [own for own, _program in self._step.values()]
+
+    async def inspect(self, name: str) -> dict[str, Any]:
+        return self._step[name][0]
+
+    async def docker(self, name: str, method: str, **_arguments: object) -> object:
+        return f"{name}: {TRACEBACK}".encode() if method == "logs" else {"RootFS": {"Layers": [name]}}
+
+    async def processes(self, name: str) -> list[ContainerProcess]:
+        program = self._step[name][1]
+        return [ContainerProcess(1, 0, 0, program, False, "0:0", "/", [program])] if program else []
+
+
+ETCD = (details("store"), "etcd")
+ENDED_APP = (details("app", "exited", 1), "")
+
+
+@pytest.mark.parametrize(
+    ("steps", "reason"),
+    [
+        ([[ETCD, (details("db", "exited", Path="patroni"), "")]], "db is exited"),
+        ([[ETCD, (details("db"), "patroni")], [ETCD, (details("db", "exited"), "")]], "db is exited"),
+        (
+            [[ETCD, (details("db", RestartCount=count), "patroni")] for count in (2, 3)],
+            "db has ended 3 times",
+        ),
+        (
+            [
+                [ENDED_APP, (details("db"), "")],
+                [ENDED_APP, (details("db", "exited", Path="patroni"), "")],
+            ],
+            "db is exited",
+        ),
+    ],
+    ids=["exit-0", "exit-0-in-a-script", "crash-loop", "application-ends-first"],
+)
+def test_a_node_that_fails_is_reported_with_its_own_error(
+    steps: list[Any], reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    project: Any = ScriptedProject(steps)
+    monkeypatch.setattr(survey, "ask", project.listed)
+    monkeypatch.setattr(joining, "_CRASH_LOOP_S", 0.0)
+    with pytest.raises(ClusterError, match=reason) as raised:
+        asyncio.run(wait_until_joined("copy", project, tmp_path, {}, print))
+    assert raised.value.message.endswith("db: initdb: error: no such locale")
+
+
+def test_a_node_that_has_not_joined_is_a_decisive_difference_but_a_client_or_a_job_is_not() -> None:
+    primary, *others = (
+        SurveyedContainer(own, ("one image",), {})
+        for own in (details("db1"), details("db2"), details("client"), details("migrate", "exited"))
+    )
+    (difference,) = _left_out(JoinedCluster([primary], {}, [], others), Path("compose.yml"))
+    assert difference.decisive
+    assert difference.yours.startswith("db2")
