@@ -136,3 +136,19 @@ def test_a_writer_is_refused_unless_it_is_allowed_and_a_reader_is_not(
         with pytest.raises(UnavailableError, match="a session of app"):
             check()
         check("other-writers")
+
+
+@pytest.mark.parametrize(
+    ("counts", "evidence"), [((0, 9, 9, 9), ""), ((0, 9, 9, 10), "rows keep changing in shop")]
+)
+async def test_another_databases_counters_must_move_twice(
+    monkeypatch: pytest.MonkeyPatch, counts: tuple[int, ...], evidence: str
+) -> None:
+    remaining = iter(counts)
+
+    async def counters(*_arguments: object) -> list[tuple[str, int, bool]]:
+        return [("shop", next(remaining), False)]
+
+    monkeypatch.setattr(_other_writers, "WATCH_S", 0)
+    monkeypatch.setattr(_other_writers, "fetch_within", counters)
+    assert await _other_writers._evidence(None) == evidence

@@ -28,10 +28,10 @@ WHERE usename IS NOT NULL AND datname <> 'repmgr' AND application_name !~ '^({LO
 """
 # A database's counters include its catalogs, which Outlast changes in the attached database.
 _COUNTERS: Final = f"""
-SELECT format('the table %I.%I', schemaname, relname), n_tup_ins + n_tup_upd + n_tup_del FROM pg_stat_user_tables
+SELECT format('the table %I.%I', schemaname, relname), n_tup_ins + n_tup_upd + n_tup_del, true FROM pg_stat_user_tables
 WHERE schemaname NOT IN ('{LOAD_NAME}', 'repmgr') AND NOT starts_with(schemaname, 'pg_temp')
 UNION ALL
-SELECT format('the database %I', datname), tup_inserted + tup_updated + tup_deleted FROM pg_stat_database
+SELECT format('the database %I', datname), tup_inserted + tup_updated + tup_deleted, false FROM pg_stat_database
 WHERE datname NOT IN (current_database(), 'repmgr')
 """
 
@@ -63,13 +63,26 @@ async def refuse_other_writers(cluster: AttachedServers) -> None:
 
 
 async def _evidence(primary: Connection) -> str:
+    evidence, databases = await _watch(primary)
+    if evidence or not databases:
+        return evidence
+    # A database's counters also move once when autovacuum analyzes a table.
+    evidence, again = await _watch(primary)
+    return evidence or next((f"rows keep changing in {name}" for name in databases if name in again), "")
+
+
+async def _watch(primary: Connection) -> tuple[str, list[str]]:
+    """Return the certain evidence of one period, or "", and the other databases in which rows have changed."""
     timeout_s, start_ns = scaled(LOOK_TIMEOUT_S), now_ns()
-    before = dict(await fetch_within(primary, _COUNTERS, timeout_s))
+    before = {subject: count for subject, count, _ in await fetch_within(primary, _COUNTERS, timeout_s)}
     while seconds_between(start_ns, now_ns()) < WATCH_S:
         if sessions := await fetch_within(primary, _SESSIONS, timeout_s):
-            return str(sessions[0][0])
+            return str(sessions[0][0]), []
         await asyncio.sleep(_EVERY_S)
-    for subject, count in await fetch_within(primary, _COUNTERS, timeout_s):
+    databases = []
+    for subject, count, is_table in await fetch_within(primary, _COUNTERS, timeout_s):
         if count > before.get(subject, 0):
-            return f"rows have changed in {subject}"
-    return ""
+            if is_table:
+                return f"rows have changed in {subject}", []
+            databases.append(subject)
+    return "", databases

@@ -55,9 +55,10 @@ class HostSecrets:
         if os.fstat(self._descriptor).st_size:
             return
         user, password = (re.sub(r"[:\\]", r"\\\g<0>", word) for word in (await self._read())[0].superuser)
-        own = b""
+        own, path = b"", Path(os.environ.get("PGPASSFILE") or Path.home() / ".pgpass")
         with contextlib.suppress(OSError):
-            own = Path(os.environ.get("PGPASSFILE") or Path.home() / ".pgpass").read_bytes()
+            if path.is_file() and not path.stat().st_mode & 0o077:  # libpq ignores any other file
+                own = path.read_bytes()
         os.pwrite(self._descriptor, own + f"\n*:*:*:{user}:{password}\n".encode(errors="surrogateescape"), 0)
 
     async def login(self) -> tuple[str, str] | None:
