@@ -1,8 +1,11 @@
 """Inspects and disturbs containers from outside, so that their images need no shell, Python or capability.
 
 It runs in a container of its own, in the machine's PID namespace. Only from there can a container's PID 1 be killed
-as a crash would kill it: ``docker kill`` turns the restart policy off. Each request names a container by the pid of
-its first process, and is served by a fork, which may enter that container's namespaces.
+as a crash would kill it: ``docker kill`` turns the restart policy off.
+
+Each request is served by a fork, whose working directory is the /proc entry of the container's first process. That
+directory never comes to mean another process, even if the pid is reused. The functions reach the container only
+through it, and only once its control group has proved that it is the container that the request names.
 """
 
 from __future__ import annotations
@@ -24,12 +27,13 @@ from outlast.hosts.attached import remote_agent
 from outlast.net.netlink import Netlink
 
 _FILE_BYTES_MAX: Final = 4 << 20
+_ROOT: Final = Path("root")
 
 
-def processes(init: int) -> list[dict[str, object]]:
+def processes(container: str) -> list[dict[str, object]]:
     """Describe the container's live processes. Source: proc_pid_stat(5)."""
     found: list[dict[str, object]] = []
-    for folder in (_root(init) / "proc").glob("[0-9]*"):
+    for folder in (_ROOT / "proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # it has just exited
             name, _, rest = (folder / "stat").read_text(errors="replace").partition("(")[2].rpartition(")")
             state, parent, *fields = rest.split()
@@ -43,21 +47,23 @@ def processes(init: int) -> list[dict[str, object]]:
                 "directory": str((folder / "cwd").readlink()),
                 "argv": (folder / "cmdline").read_text(errors="replace").rstrip("\0").split("\0"),
             }
-            if state not in "ZX":
+            if state not in "ZX" and _belongs_to(container, folder):
                 found.append(process)
     return found
 
 
-def send_signal(init: int, pids: list[int], number: int) -> None:
+def send_signal(container: str, pids: list[int], number: int) -> None:
     """Signal processes by their pids in the container. A process's directory in /proc serves as its pidfd."""
     for pid in pids:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            syscalls.pidfd_send_signal(os.open(_root(init) / "proc" / str(pid), os.O_DIRECTORY), number)
+            pidfd = os.open(_ROOT / "proc" / str(pid), os.O_DIRECTORY)
+            if _belongs_to(container, Path(f"/proc/self/fd/{pidfd}")):
+                syscalls.pidfd_send_signal(pidfd, number)
 
 
-def read(init: int, patterns: list[str]) -> dict[str, str]:
+def read(_container: str, patterns: list[str]) -> dict[str, str]:
     """Return the text of the files that match some patterns. Links are followed inside the container."""
-    os.chroot(_root(init))
+    os.chroot(_ROOT)
     os.chdir("/")
     texts = {}
     for path in (Path(match) for pattern in patterns for match in glob.glob(pattern)):  # noqa: PTH207
@@ -67,9 +73,9 @@ def read(init: int, patterns: list[str]) -> dict[str, str]:
     return texts
 
 
-def filter_packets(init: int, batches: list[str]) -> None:
+def filter_packets(_container: str, batches: list[str]) -> None:
     """Apply encoded nftables batches to the container's network."""
-    _enter_network(init)
+    _enter_network()
     for batch in batches:
         with Netlink() as kernel:
             kernel.socket.send(bytes.fromhex(batch))
@@ -78,20 +84,34 @@ def filter_packets(init: int, batches: list[str]) -> None:
                 raise OSError(f"nftables: {os.strerror(code)}")
 
 
-def responding(init: int, places: list[tuple[str, int]], timeout_s: float) -> list[tuple[str, int]]:
+def responding(_container: str, places: list[tuple[str, int]], timeout_s: float) -> list[tuple[str, int]]:
     """Return the addresses and ports that accept or refuse a connection from the container."""
-    _enter_network(init)
+    _enter_network()
     with ThreadPoolExecutor(len(places) + 1) as threads:
         results = threads.map(lambda place: remote_agent.knock(*place, timeout_s, asks=False), places)
         return [place for place, result in zip(places, results, strict=True) if result != "silent"]
 
 
-def _root(init: int) -> Path:
-    return Path("/proc", str(init), "root")
+def _belongs_to(container: str, process: Path) -> bool:
+    """Docker names a container's control group after its id."""
+    return container in (process / "cgroup").read_text()
 
 
-def _enter_network(init: int) -> None:
-    syscalls.setns(os.open(f"/proc/{init}/ns/net", os.O_RDONLY), syscalls.CLONE_NEWNET)
+def _enter_network() -> None:
+    syscalls.setns(os.open("ns/net", os.O_RDONLY), syscalls.CLONE_NEWNET)
+
+
+def _call(message: Any) -> object:
+    """Return a function's result, or None if the container has just ended."""
+    functions: Any = (processes, send_signal, read, filter_packets, responding)
+    function = next(function for function in functions if function.__name__ == message["call"])
+    try:
+        os.chdir(f"/proc/{message['init']}")
+        if not _belongs_to(message["container"], Path()):
+            return None
+        return function(message["container"], **message["arguments"])
+    except (FileNotFoundError, ProcessLookupError):
+        return None
 
 
 def _serve(message: Any, _fds: list[int], connection: socket.socket) -> None:
@@ -99,10 +119,8 @@ def _serve(message: Any, _fds: list[int], connection: socket.socket) -> None:
     if os.fork():
         return
     try:
-        calls: Any = (processes, send_signal, read, filter_packets, responding)
-        function = next(call for call in calls if call.__name__ == message["call"])
         with os.fdopen(syscalls.memfd_create("result"), "w") as file:
-            json.dump(function(**message["arguments"]), file)
+            json.dump(_call(message), file)
             file.seek(0)
             messages.send(connection, {}, [file.fileno()])
     except OSError as error:

@@ -26,8 +26,18 @@ from outlast.hosts.docker.image import machine_image, mounts, shared_folders
 from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 _AGENT: Final = "outlast.hosts.docker._outside_agent"
+_AGENT_CAPABILITIES: Final = (
+    "SYS_PTRACE",  # to open a container's root directory and namespaces in /proc
+    "SYS_ADMIN",  # to enter its network namespace
+    "NET_ADMIN",  # to drop packets there
+    "KILL",  # to signal the processes of its users
+    "SYS_CHROOT",  # to follow its links as it does
+    "DAC_OVERRIDE",  # to read its users' files, and to create the socket in this user's directory
+    "CHOWN",  # to give that socket to this user
+)
 _COMMAND_S: Final = 90.0
 _PLACEHOLDERS_MAX: Final = 32
+_IDLE: Final = ("sleep", "infinity")
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,9 +70,10 @@ class ProjectControl:
         """Start ``_outside_agent``. Its container is labelled as a part of the project, and removed with that."""
         agent = await self._run(
             [sys.executable, "-m", _AGENT, str(self._folder / INIT_SOCKET)],
+            [self._folder],
             network_mode="none",
             pid_mode="host",
-            cap_add=["SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN"],
+            cap_add=list(_AGENT_CAPABILITIES),
         )
         deadline = scaled_deadline_ns(container.START_TIMEOUT_S)
         while not container.answers(self._folder):
@@ -83,11 +94,16 @@ class ProjectControl:
 
     async def call(self, name: str, function: str, **arguments: object) -> Any:
         """Call a function of ``_outside_agent`` for a container. Return None if the container is not running."""
-        if not (init := (await self.inspect(name))["State"]["Pid"]):
+        details = await self.inspect(name)
+        shared = {details["HostConfig"][mode] for mode in ("NetworkMode", "PidMode")}
+        if (details["Config"]["Labels"] or {}).get(PROJECT) != self._project or "host" in shared:
+            raise HostError(f"{name} is not an isolated container of {self._project}")
+        if not (init := details["State"]["Pid"]):
             return None
+        target = {"init": init, "container": details["Id"]}
         with contextlib.closing(RequestClient(self._folder / INIT_SOCKET)) as agent:
-            request = {"op": "call", "call": function, "arguments": {"init": init, **arguments}}
-            _reply, (result,) = await agent.request(dict(request))
+            request: Any = {"op": "call", "call": function, "arguments": arguments, **target}
+            _reply, (result,) = await agent.request(request)
         with os.fdopen(result) as file:
             return json.load(file)
 
@@ -145,23 +161,23 @@ class ProjectControl:
             lower = {str(first + offset) for offset in range(1, int(IPv4Address(address)) - int(first))}
             if len(lower - taken) > _PLACEHOLDERS_MAX:
                 raise HostError(f"cannot keep the address {address} in the network {network}")
-            idle = [sys.executable, "-IS", "-c", "import signal; signal.pause()"]
-            placeholders += [await self._run(idle, network_mode=network) for _ in lower - taken]
+            placeholders += [await self._run(_IDLE, [], network_mode=network) for _ in lower - taken]
         return placeholders
 
-    async def _run(self, argv: list[str], **options: object) -> str:
-        """Start a container that sees this machine's programs, and return its id."""
+    async def _run(self, argv: Sequence[str], writable: Sequence[Path], **options: object) -> str:
+        """Start a container that sees this machine's programs and has only the stated privileges. Return its id."""
+        options |= {"cap_drop": ["ALL"], "security_opt": ["no-new-privileges"], "read_only": True}
         folders = (*shared_folders(), Path(sys.prefix), Path(sys.base_prefix), *code_folders())
         visible = {folder: folder for folder in folders if folder != Path("/etc")}
         config = await ask(
             "a container",
-            methodcaller("create_host_config", mounts=mounts([self._folder], visible, ()), **options),
+            methodcaller("create_host_config", mounts=mounts(writable, visible, ()), **options),
         )
         labels = {PROJECT: self._project, "com.docker.compose.oneoff": "True"}
         made = await self.docker(
             await machine_image(),
             "create_container",
-            entrypoint=argv,
+            entrypoint=list(argv),
             environment={"PYTHONPATH": os.pathsep.join(map(str, code_folders()))},
             labels=labels,
             stop_signal="SIGKILL",

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
@@ -18,6 +19,7 @@ from outlast.hosts.base import Lab
 from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
 from outlast.plugins.attached._containers.logs import copy_log
 from outlast.plugins.attached._containers.machines import ContainerMachines
+from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import session
 from outlast.plugins.attached.spec import AttachedSpec
@@ -26,6 +28,9 @@ from outlast.systems import credentials
 from outlast.systems.base import ClusterView
 from outlast.systems.remote import CollectedLogs
 from outlast.systems.wait import accepted, wait_for
+
+_MOVE_S: Final = 10.0
+_NOT_EXECUTABLE: Final = (126, 127)
 
 
 class ScratchCluster(AttachedCluster):
@@ -98,28 +103,43 @@ class ScratchCluster(AttachedCluster):
 
     async def switchover(self, target: str | None) -> str:
         """Run ``patronictl switchover`` on the primary, and return the new one."""
+        return await self._move("switchover", target)
+
+    async def failover(self, target: str | None) -> str:
+        """Run ``patronictl failover`` on the primary, and return the new one."""
+        return await self._move("failover", target)
+
+    async def _move(self, verb: str, target: str | None) -> str:
         if (old := await self.primary()) is None:
-            raise ClusterError("cannot switch over: the cluster has no primary")
+            raise ClusterError(f"cannot run a {verb}: the cluster has no primary")
         candidate = ["--candidate", self.containers.containers[target].member] if target else []
-        status, output = await self.patronictl(old, "switchover", "--force", *candidate)
+        status, output = await self.patronictl(old, verb, "--force", *candidate)
+        new: str | None = None
 
         async def unmoved() -> str:
-            return "" if await self.primary() not in (None, old) else f"patronictl on {old}: {output}"
+            nonlocal new
+            new = await self.primary()
+            return f"patronictl on {old}: {output}" if new in (None, old) else ""
 
         with accepted():  # the user's own command failed, so that counts against the cluster
-            await wait_for(unmoved, 0 if status else 10, "a new primary")
-        return str(await self.primary())
+            await wait_for(unmoved, 0 if status else _MOVE_S, "a new primary")
+        return str(new)
 
     async def patronictl(self, node: str, *arguments: str) -> tuple[int, str]:
-        """Run it as a node's Patroni runs. Return its exit status, and the end of its output without tables."""
-        container = self.containers.containers[node]
+        """Run it as a node's Patroni runs. Return its exit status, and the end of its output without tables.
+
+        Raises:
+            HostError: Patroni is not running there, or the image has no patronictl.
+        """
         if not (running := await self.containers.processes(node, "patroni")):
-            raise ClusterError(f"Patroni is not running on {node}")
-        argv = ["patronictl", *(["-c", container.config] if container.config else []), *arguments]
-        status, output = await self.containers.control.run_beside(container.name, running[0], argv)
-        return status, " ".join(line for line in output.splitlines() if not line.startswith(("|", "+")))[
-            -400:
-        ]
+            raise HostError(f"Patroni is not running on {node}")
+        argv = [*patronictl_command(running[0]), *arguments]
+        name = self.containers.containers[node].name
+        status, output = await self.containers.control.run_beside(name, running[0], argv)
+        words = " ".join(line for line in output.splitlines() if not line.startswith(("|", "+")))[-400:]
+        if status in _NOT_EXECUTABLE or "No module named" in output:
+            raise HostError(f"patronictl cannot run on {node}: {words}")
+        return status, words
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return the copy of a container's output that ``collect_logs`` has made."""

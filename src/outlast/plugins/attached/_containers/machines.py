@@ -29,7 +29,6 @@ class ClusterContainer:
         assigned: Those of the addresses that Docker chose.
         programs: The first is the manager, if it has one.
         port: PostgreSQL's, or 0.
-        config: The file of its manager, or "".
         member: The manager's name for it.
     """
 
@@ -38,7 +37,6 @@ class ClusterContainer:
     assigned: dict[str, str]
     programs: list[str]
     port: int = 0
-    config: str = ""
     member: str = ""
 
 

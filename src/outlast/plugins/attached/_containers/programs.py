@@ -29,3 +29,19 @@ def main_processes(processes: Sequence[ContainerProcess]) -> dict[str, Container
     """Return the oldest process of each program. The processes must be sorted by their age."""
     oldest = {program_of(process): process for process in reversed(processes)}
     return {program: oldest[program] for program in PROGRAMS if program in oldest}
+
+
+def patronictl_command(patroni: ContainerProcess) -> list[str]:
+    """Return the patronictl of a running Patroni, with the same interpreter, package and configuration.
+
+    An entrypoint may start Patroni from a virtual environment or a source tree, neither of which is on PATH.
+    """
+    argv = patroni.argv
+    at = next((at for at, word in enumerate(argv) if PurePosixPath(word).stem == "patroni"), 0)
+    options = [word for config in argv[at + 1 :][-1:] for word in ("-c", config)]
+    if at == 0:
+        return [str(PurePosixPath(argv[0]).with_name("patronictl")), *options]
+    # Patroni's script is in a directory from which its package can be imported, if that is not installed.
+    folder = str(PurePosixPath(argv[at]).parent)
+    code = "import sys; sys.path[0] = sys.argv.pop(1); from patroni.ctl import ctl; ctl()"
+    return [argv[0], "-c", code, folder, *options]

@@ -139,7 +139,6 @@ def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec
         assigned=member.assigned_addresses,
         programs=list(member.programs),
         port=found.ports.get(member.host, 0),
-        config=facts["config"],
         member=facts["member"],
     )
 
