@@ -17,7 +17,7 @@ from outlast.plugins._stack.section import SETTABLE, facts_of
 from outlast.plugins._stack.setting_edits import setting_changes
 from outlast.plugins._stack.steps import steps_on_hosts
 from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
-from outlast.plugins._stack.unit_fixes import UNIT_KEY, drop_in_changes
+from outlast.plugins._stack.unit_fixes import RESTART_SECTIONS, drop_in_changes
 from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY, upgraded_listing
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
@@ -42,7 +42,9 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
 
 def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
     """Return a fix with general steps. Its settings are applied on top of the review's corrections."""
-    if of_units := {key: value for key, value in settings.items() if key.partition(".")[0] == UNIT_KEY}:
+    if of_units := {
+        key: value for key, value in settings.items() if key.partition(".")[0] in RESTART_SECTIONS
+    }:
         return _with_drop_ins(spec, of_units, {key: settings[key] for key in settings if key not in of_units})
     if UPGRADE_KEY in settings:
         return _with_upgrade(spec, settings)

@@ -9,7 +9,13 @@ from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.services import STORES, running, services_of
 from outlast.plugins._stack.client_path import PathService, services_on_path
-from outlast.plugins._stack.unit_fixes import is_container, restart_remedy, slow_to_restart
+from outlast.plugins._stack.unit_fixes import (
+    COMPOSE_SERVICE,
+    RESTART_POLICY,
+    is_container,
+    restart_remedy,
+    slow_to_restart,
+)
 from outlast.sdk import ClusterSpec, DrillSpec, FindingKind, ObservedSymptom, Remedy
 
 _HOST_LOSSES: Final = ("host_power_off", "host_frozen", "net_partition")
@@ -61,8 +67,11 @@ def _takes_away(spec: ClusterSpec, drill: DrillSpec, host: str) -> bool:
 def _for_kill(stack: Stack, service: PathService) -> ServiceAdvice | None:
     if not (units := slow_to_restart(stack, service.program)):
         return None
+    for_container = f"Set restart: {RESTART_POLICY} for the container of {service.title}."
     if any(map(is_container, units)):
-        return ServiceAdvice(f"Set restart: unless-stopped for the container of {service.title}.")
+        return ServiceAdvice(for_container)
+    if units[0].unit.get(COMPOSE_SERVICE):
+        return ServiceAdvice(for_container, (restart_remedy(units, service.title),))
     text = f"Set Restart=on-failure, with a short RestartSec, in {units[0].unit.name}.service."
     if service.program not in STORES and not service.is_lone_proxy:
         text += f" Or have the health check in front of {service.title} notice that it is down."

@@ -10,13 +10,16 @@ from typing import Final
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES
 from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import HostService, running
+from outlast.plugins._deployment.services import PROGRAMS, HostService, running
 from outlast.plugins._stack.patches import relative_name
 from outlast.plugins.postgres.editing.diff import new_file_diff
 from outlast.sdk import Remedy, UnavailableError
 
-UNIT_KEY: Final = "unit"
-"""Starts the keys of such a fix, as in ``unit.pgbouncer.Restart``."""
+RESTART_SECTIONS: Final = ("unit", "services")
+"""These start the keys of such a fix, as in ``unit.pgbouncer.Restart``, or ``services.proxy.restart`` for Compose."""
+COMPOSE_SERVICE: Final = "ComposeService"
+"""The directive in which a unit that stands for a running container names its service."""
+RESTART_POLICY: Final = "unless-stopped"
 _RESTARTS_AFTER_KILL: Final = ("always", "on-failure", "on-abnormal", "on-abort")
 _PROMPT_S: Final = 1
 _DROP_INS: Final = ("restart.conf", "zz-restart.conf")
@@ -43,19 +46,24 @@ def is_container(service: HostService) -> bool:
 
 def restart_remedy(services: Sequence[HostService], title: str) -> Remedy:
     """Return the remedy for what ``slow_to_restart`` has found. title: the program's name in a sentence."""
-    settings = {
-        f"{UNIT_KEY}.{service.program}.{key}": value
-        for service in services
-        for key, value in _missing_directives(service).items()
-    }
-    return Remedy(settings, f"If {title} keeps crashing, it is started again up to its unit's start limit.")
+    settings = {key: value for service in services for key, value in _settings(service).items()}
+    limit = (
+        "with a growing delay" if services[0].unit.get(COMPOSE_SERVICE) else "up to its unit's start limit"
+    )
+    return Remedy(settings, f"If {title} keeps crashing, it is started again {limit}.")
+
+
+def _settings(service: HostService) -> dict[str, object]:
+    if name := service.unit.get(COMPOSE_SERVICE):
+        return {f"services.{name}.restart": RESTART_POLICY}
+    return {f"unit.{service.program}.{key}": value for key, value in _missing_directives(service).items()}
 
 
 def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[ConfigChange]:
     """Return the new files for the settings of ``restart_remedy``. Raises UnavailableError."""
     changes: dict[Path, ConfigChange] = {}
-    for program in dict.fromkeys(key.split(".")[1] for key in settings):
-        services = slow_to_restart(stack, program)
+    for program in sorted(PROGRAMS):
+        services = [own for own in slow_to_restart(stack, program) if _settings(own).keys() & settings.keys()]
         for service in services:
             # Loose files have one drop-in for all hosts.
             served = [service] if stack.is_by_host else services

@@ -64,6 +64,8 @@ def _result(assessment: Assessment) -> str:
     if failing := [finding for finding in by_severity(assessment.findings) if fails(finding)]:
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
+        if _fix_passed_selection(assessment):
+            fixes = "a fix passed the selected failures, and the rest of the list has yet to verify it"
         review = f" The review found {errors}." if errors else ""
         return f"{subject} {_all_that_happened(failing)}; {fixes}.{also}{review}"
     if errors:
@@ -146,6 +148,13 @@ def _what_happened(finding: AssessedFinding) -> str:
     return _WHAT_HAPPENED[finding.kind]
 
 
+def _fix_passed_selection(assessment: Assessment) -> bool:
+    """Return whether each failure that ``--only`` selects has passed with the recommended change."""
+    after = assessment.tested_with_fix
+    is_complete = {failure.name for failure in after} >= set(assessment.only)
+    return bool(assessment.only) and is_complete and not any(failure.fails_with for failure in after)
+
+
 def _fixes(fixed: int, total: int) -> str:
     if not fixed:
         return "no fix was verified"
@@ -175,6 +184,8 @@ def unverified_advice(assessment: Assessment) -> str:
         return (
             "Follow the steps, and run the same command again. It then shows each failure before and after."
         )
+    if _fix_passed_selection(assessment):
+        return "Run the same command without --only, to verify it on the whole list."
     return "Apply it to a copy of your files, and assess that before you roll it out."
 
 

@@ -24,6 +24,7 @@ from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.remote import encoded
 from outlast.plugins._deployment.services import with_units
 from outlast.plugins._stack.directory import read_directory
+from outlast.plugins._stack.unit_fixes import COMPOSE_SERVICE
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 
 UNITS: Final = "/etc/systemd/system"
@@ -136,7 +137,7 @@ async def _files_of(
     restart = _RESTART.get(container.details["HostConfig"]["RestartPolicy"]["Name"], "no")
     files[f"{UNITS}/{program}.service"] = (
         f"[Service]\nExecStart={command}\nEnvironmentFile={VARIABLES}/{program}\n"
-        f"WorkingDirectory={process.directory}\nRestart={restart}\n"
+        f"WorkingDirectory={process.directory}\nRestart={restart}\n{COMPOSE_SERVICE}={container.service}\n"
     )
     quoted = {name: re.sub(r'["$`\\]', r"\\\g<0>", value) for name, value in variables.items()}
     files[f"{VARIABLES}/{program}"] = "".join(f'{name}="{value}"\n' for name, value in quoted.items())
