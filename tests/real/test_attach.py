@@ -1,75 +1,49 @@
 """``outlast attach ssh://`` needs only the hosts' names and the application's password."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 import pytest
-from judge.command import Reply
-from judge.layouts import Production
+from judge.failures import Failure, Step
 from judge.site import HOSTS
-
-
-def at_desk(production: Production, *arguments: str) -> Reply:
-    passfile = production.outlast.directory / "pgpass"
-    passfile.touch(0o600)
-    passfile.write_text(f"*:*:*:app:{production.cluster.secrets['APP_PASSWORD']}\n")
-    prefix = [*production.cluster.site.command("desk"), "env", f"PGPASSFILE={passfile}"]
-    return production.outlast.run(*arguments, prefix=prefix)
-
-
-def attach(production: Production, name: str, hosts: tuple[str, ...] = HOSTS) -> dict:
-    options = ("--sudo", "--ssh-config", str(production.cluster.site.directory / "ssh_config"))
-    grants = ("--allow", "load", "--allow", "faults=all")
-    reply = at_desk(production, "attach", f"ssh://{','.join(hosts)}", *options, "--name", name, *grants)
-    assert reply.code == 0, reply.json
-    return reply.json
-
-
-@contextmanager
-def changed(production: Production, host: str, change: str, undo: str) -> Iterator[None]:
-    production.cluster.site.run(host, change)
-    try:
-        yield
-    finally:
-        production.cluster.site.run(host, undo)
+from judge.staging import NAME, Staging
 
 
 @pytest.mark.xdist_group("plain")
 def test_a_switchover_runs_through_the_entry_point_and_no_password_is_stored(production_of):
-    production = production_of("plain")
-    production.cluster.restore()
-    found = attach(production, "staging")
+    staging = Staging(production_of("plain"))
+    found = staging.attach("faults=all")
     assert found["clients"] == "host=db-vip port=5000 user=app dbname=shop"
     assert [host["shared"] for host in found["hosts"]] == [{}, {}, {}]
-    run = at_desk(production, "drill", "switchover", "--lab", "staging").json
+    run = staging.run("drill", "switchover", "--lab", NAME).json
     assert (run["acked_lost"], run["acked_writes"] > 0) == (0, True)
-    assert list(production.cluster.primaries()) != ["db1"]
-    directory = production.outlast.directory
-    stored = [directory / "staging.yaml", *(path for path in directory.glob("state/**/*") if path.is_file())]
+    assert list(staging.cluster.primaries()) != ["db1"]
+    directory = staging.outlast.directory
+    stored = [directory / f"{NAME}.yaml", *(path for path in directory.glob("state/**/*") if path.is_file())]
     assert not [path for path in stored if b"Canary" in path.read_bytes()]
 
 
 @pytest.mark.xdist_group("plain")
-def test_services_that_also_serve_another_cluster_are_found(production_of):
-    production = production_of("plain")
-    production.cluster.restore()
+def test_services_that_also_serve_another_cluster_are_found_and_spared(production_of):
+    staging = Staging(production_of("plain"))
     key, pooler = "/service/production/leader", "/etc/pgbouncer/pgbouncer.ini"
     add_database = f"sed -i '/^\\[databases\\]/a other = host=192.0.2.99' {pooler}"
     with (
-        changed(production, "db1", f"etcdctl put {key} other", f"etcdctl del {key}"),
-        changed(production, "db2", add_database, f"sed -i '/^other = /d' {pooler}"),
+        staging.changed("db1", f"etcdctl put {key} other", f"etcdctl del {key}"),
+        staging.changed("db2", add_database, f"sed -i '/^other = /d' {pooler}"),
     ):
-        shared = {host["name"]: host["shared"] for host in attach(production, "sharing")["hosts"]}
+        shared = {host["name"]: host["shared"] for host in staging.attach("faults=all")["hosts"]}
     assert all(key in reasons["etcd"] for reasons in shared.values())
     assert "192.0.2.99:5432" in shared["db2"]["pgbouncer"]
     assert "pgbouncer" not in shared["db1"]
 
+    etcd_pid = staging.site.run("db1", "pidof etcd")
+    for step in (Step("process_kill", heal_s=5, process="etcd"), Step("host_power_off", heal_s=5)):
+        assert "--allow shared=db1" in staging.drill(Failure("shared", (step,))).json["error"]["hint"]
+    assert staging.site.run("db1", "pidof etcd") == etcd_pid
+
 
 @pytest.mark.xdist_group("repmgr")
 def test_a_repmgr_cluster_is_attached_with_its_units(production_of):
-    production = production_of("repmgr")
-    production.cluster.restore()
-    found = attach(production, "staging")
+    staging = Staging(production_of("repmgr"))
+    found = staging.attach("faults=all")
     assert (found["primary"], found["nodes"]) == ("db1", list(HOSTS))
     assert found["hosts"][0]["units"] == {"postgres": "postgresql@15-main", "repmgrd": "repmgrd"}
-    assert at_desk(production, "load", "append", "--lab", "staging", "--duration", "3s").json["acked_writes"]
+    assert staging.run("load", "append", "--lab", NAME, "--duration", "3s").json["acked_writes"]

@@ -8,66 +8,21 @@ from itertools import pairwise
 import pytest
 from judge.site import HOSTS
 from judge.sql import query
+from judge.staging import NAME, Staging
 from judge.traces import leaked_secrets
 from judge.waiting import until_ready
 from judge.workload import running_workload
 
-NAME = "staging"
 ASSESS = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
 TOLERANCE_S = 5
 WHOLE_LIST_S = 1800
-CONFIGURATION = """
-find /etc -type f ! -name 'postgresql.conf*' ! -name '*.backup' -exec md5sum {} + | sort
-curl -s http://$(hostname):8008/config
-systemctl is-active patroni@15-main etcd haproxy keepalived pgbouncer || :
-nft list ruleset
-"""
 
 pytestmark = [pytest.mark.xdist_group("in-place"), pytest.mark.timeout(3000)]
 
 
-class Staging:
-    """A cluster, and the commands that its administrator runs."""
-
-    def __init__(self, production):
-        self.cluster, self.outlast = production.cluster, production.outlast
-        self.site = production.cluster.site
-        passfile = self.outlast.directory / "pgpass"
-        passfile.touch(0o600)
-        passfile.write_text(f"*:*:*:app:{self.cluster.secrets['APP_PASSWORD']}\n")
-        self._desk = self.site.command("desk", "env", f"PGPASSFILE={passfile}")
-
-    def run(self, *arguments, timeout_s=600):
-        return self.outlast.run(*arguments, prefix=self._desk, timeout_s=timeout_s)
-
-    def started(self, *arguments):
-        return self.outlast.started(*arguments, prefix=self._desk)
-
-    def attach(self, *grants):
-        access = ("--sudo", "--ssh-config", self.site.directory / "ssh_config")
-        allowed = ",".join(("load", *grants))
-        reply = self.run("attach", f"ssh://{','.join(HOSTS)}", *access, "--name", NAME, "--allow", allowed)
-        assert reply.code == 0, reply.json
-
-    def configuration(self):
-        return {host: self.site.run(host, CONFIGURATION) for host in HOSTS}
-
-    def filtered_hosts(self):
-        return [host for host in HOSTS if "outlast" in self.site.run(host, "nft list tables")]
-
-    def wait_for_fault(self):
-        until_ready(lambda: "" if self.filtered_hosts() else "no host drops packets", "a fault", 400)
-
-    def leftover_roles(self):
-        (primary,) = self.cluster.primaries()
-        return self.cluster.sql(primary, "select rolname from pg_roles where rolname = 'outlast_load'")
-
-
 @pytest.fixture
 def staging(production_of):
-    staging = Staging(production_of("debian"))
-    staging.cluster.restore()
-    return staging
+    return Staging(production_of("debian"))
 
 
 def seen_by_client(staging, commits, failure):

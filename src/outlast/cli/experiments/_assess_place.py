@@ -159,7 +159,7 @@ def _request(
 
 async def _ask(plan: AssessmentPlan, name: str, options: AssessOptions) -> None:
     """Print the plan, and raise UnavailableError unless the user agrees to it."""
-    print_plan(ERR, plan)
+    print_plan(ERR, replace(plan, not_tested=()))  # that list would push the plan off the screen
     question = f"these failures interrupt {name}, and can lose commits. One without a verdict is repeated once. Start?"
     if not options.yes and not await confirm(question):
         raise UnavailableError(f"you did not confirm the plan, so {name} was not touched")

@@ -1,0 +1,43 @@
+"""A fault that Outlast simulates over SSH has the effect of the real one."""
+
+from dataclasses import replace
+
+import pytest
+from judge.cluster import FIRST, STANDBYS
+from judge.command import lab_outcome
+from judge.failures import ANNOUNCE_AGAIN, FAILURES
+from judge.staging import Staging
+from judge.trial import run_trial
+
+TOLERANCE_S = 5
+BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
+
+
+@pytest.mark.xdist_group("attached-faults")
+@pytest.mark.parametrize("name", ["power-off", "partition"])
+def test_a_simulated_fault_agrees_with_the_real_one(name, production_of, record):
+    staging, failure = Staging(production_of("plain")), FAILURES["plain"][name]
+    failure = replace(failure, steps=tuple(step for step in failure.steps if not step.is_action))
+    for host in STANDBYS:
+        staging.site.run(host, ANNOUNCE_AGAIN)
+    staging.attach("faults=all")
+    simulated = lab_outcome(staging.drill(failure))
+    staging.cluster.restore()
+    real = run_trial(staging.cluster, failure)
+    record("over SSH", failure=name, real_outage_s=real.outage_s, simulated_outage_s=simulated.outage_s)
+    both = f"\nreal: {real}\nsimulated: {simulated}"
+    assert simulated.verdict == real.verdict, both
+    assert simulated.outage_s == pytest.approx(real.outage_s, abs=TOLERANCE_S), both
+
+
+@pytest.mark.xdist_group("hardened")
+def test_a_host_that_its_watchdog_resets_is_a_result(production_of):
+    staging, failure = Staging(production_of("hardened")), FAILURES["plain"]["kill-manager"]
+    hang = replace(failure.steps[0], kind="process_pause", heal_s=60)
+    staging.attach("faults=all")
+    boot = staging.site.run(FIRST, BOOT_ID)
+    run = staging.drill(replace(failure, name="hang-manager", steps=(hang,))).json
+    assert staging.site.run(FIRST, BOOT_ID) != boot
+    assert (run["acked_lost"], run["two_writers_s"]) == (0, 0)
+    assert run["verdict"] == ("pass" if run["outage_s"] <= 60 else "fail"), run["checks"]
+    assert "db1 rebooted" in str(run["faults"])
