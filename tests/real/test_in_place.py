@@ -43,7 +43,8 @@ def test_a_whole_assessment_agrees_with_the_client_and_changes_nothing(staging, 
         assessment = staging.run(*ASSESS, timeout_s=WHOLE_LIST_S).json
 
     assert (assessment["ended"], assessment["stopped"]) == ("complete", "")
-    assert assessment["not_selected"] == ["frozen-primary"]  # Debian's Patroni would take the leader key back
+    # Debian's Patroni would take the leader key back.
+    assert sorted(assessment["not_selected"]) == ["frozen-primary", "manager-hang"]
     assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
     assert staging.configuration() == before
     assert staging.leftover_roles() == ""

@@ -78,6 +78,8 @@ class AttachedServers(FeaturedServers):
         self.node_hosts: NodeHosts | None = None
         """What the guards have observed on the nodes' machines for the current run."""
         self._run_notes: Mapping[str, JSON] = {}
+        self.host_versions: Mapping[str, str] = {}
+        """The versions of the hosts' programs, if an assessment has read them."""
         self.sound_hosts: NodeHosts | None = None
         """What an earlier run of the same assessment has observed there, if it found no error."""
 

@@ -67,7 +67,12 @@ ALL_FAULTS: Final = "faults=all"
 OTHER_WRITERS: Final = "other-writers"
 """Allows an assessment although other clients write to the cluster."""
 
-PERMISSIONS: Final = f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}"
+REBUILDS: Final = "rebuilds"
+"""Allows an assessment to run failures after which a known bug can leave the standbys in need of a rebuild."""
+
+PERMISSIONS: Final = (
+    f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}, {REBUILDS}"
+)
 """Everything that ``--allow`` accepts, for messages."""
 
 _MEANINGS: Final = {
@@ -118,7 +123,7 @@ def _grants(value: object) -> tuple[str, ...]:
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
     for word in (word.strip() for entry in value for word in str(entry).split(",")):
-        if word in GRANTS or word == OTHER_WRITERS:
+        if word in GRANTS or word in (OTHER_WRITERS, REBUILDS):
             grants.append(word)
             continue
         continues = "=" not in word and bool(grants) and "=" in grants[-1]

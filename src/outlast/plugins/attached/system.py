@@ -12,7 +12,6 @@ from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
-from outlast.systems.on_demand import on_demand
 from outlast.systems.registry import system, unknown_system
 from outlast.systems.system import System
 
@@ -24,7 +23,12 @@ class AttachedSystem(System[AttachedCluster]):
     cluster_type = AttachedCluster
     workload = "append"
     fails_over_slowly = True
-    reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
+
+    async def reported_versions(self, cluster: AttachedCluster) -> Mapping[str, str]:
+        """Return the servers' version, and those of the hosts' other programs if they are known."""
+        from outlast.plugins.postgres.builds.running_version import running_version
+
+        return {**cluster.host_versions, **await running_version(cluster)}
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
         """Return the cluster that a lab records."""

@@ -182,7 +182,8 @@ def unverified_advice(assessment: Assessment) -> str:
     """Return what to do with a change that is not verified."""
     if assessment.in_place:
         return (
-            "Follow the steps, and run the same command again. It then shows each failure before and after."
+            "Follow the steps in the full report, and run the same command again. It then shows each failure before "
+            "and after."
         )
     if _fix_passed_selection(assessment):
         return "Run the same command without --only, to verify it on the whole list."

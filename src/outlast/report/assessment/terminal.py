@@ -84,13 +84,10 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
 
 def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) -> None:
     """Add the diffs. The steps for running hosts can fill many screens, so they are added only if there is no diff."""
-    if assessment.in_place:  # there is no file here to patch
-        _changes(out, changes, verbose=False)
-        return
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
-    if steps_of(changes):
+    if steps_of(changes) and not assessment.in_place:  # its "Next" says that
         out.field(
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
         )

@@ -15,7 +15,7 @@ from outlast.plugins._stack.steps.patroni import PatroniRollout, changed_keys
 from outlast.plugins._stack.versions.upgrade import upgrade_steps
 
 _INTRODUCTION: Final = (
-    "The diff is for your copy of the files. The next steps make the same change on your hosts. Run them in order, "
+    "The diff is of a copy of your files. The next steps make the same change on your hosts. Run them in order, "
     "on one host at a time, and stop if one fails. It is safe to repeat them."
 )
 

@@ -48,6 +48,15 @@ _LABELS: Final = {
 }
 
 
+def stated_versions(stack: Stack) -> dict[str, str]:
+    """Return the version of each program on the user's own hosts. If hosts differ, it lists their versions."""
+    found = {
+        label: {host.versions[program] for host in stack.hosts if program in host.versions}
+        for program, label in _LABELS.items()
+    }
+    return {label: ", ".join(sorted(own, key=version_key)) for label, own in found.items() if own}
+
+
 @cache
 def _version_of(program: Path) -> str:
     flag = "-v" if program.name == "haproxy" else "--version"

@@ -119,7 +119,15 @@ def _repair(cluster: AttachedCluster, view: ClusterView) -> str:
     for node in (node for node in view.nodes if not node.healthy):
         units = attached.host(node.name).units
         if unit := units.get(attached.manager) or units.get("postgres"):
-            steps.append(f"on {node.name}, read journalctl -u {unit} and run systemctl start {unit}")
-    if any(not node.healthy for node in view.nodes) and view.primary:
-        steps.append(f"rebuild a standby that still does not follow {view.primary}")
+            steps.append(f"on {node.name}, read journalctl -u {unit}")
+        if view.primary in (None, node.name):
+            continue
+        how = (
+            f"patronictl reinit {attached.scope} {node.name}"
+            if attached.manager == "patroni"
+            else "a base backup"
+        )
+        steps.append(
+            f"if {node.name} cannot follow {view.primary}, rebuild it with {how}, which erases its data"
+        )
     return "; ".join([*steps, f"run outlast doctor --lab {attached.name} to find the cause"])

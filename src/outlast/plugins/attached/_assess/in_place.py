@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import Final
 
 from outlast.clusters import lookup
@@ -15,7 +16,9 @@ from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceU
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
+from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.client_path import PROXIES
+from outlast.plugins._stack.reader import stack_of
 from outlast.plugins.attached._assess import earlier
 from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
 from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
@@ -23,6 +26,7 @@ from outlast.plugins.attached._assess.reading import RunningDeployment, by_host,
 from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
+from outlast.plugins.attached.spec import REBUILDS
 from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
@@ -120,10 +124,10 @@ class InPlace(AttachedPlace):
         if not _is_safe(failure):
             return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
         steps = failure.drill.timeline
-        if any(step.fault == "host_frozen" for step in steps) and self._takes_leader_key_back():
+        if not cluster.attached.allows(REBUILDS) and self._may_strand_standbys(failure):
             reason = (
-                f"a resumed primary could take the leader key back ({_KEY_RULE}), and its standbys would need a "
-                "rebuild; upgrade Patroni, or test this in a lab"
+                f"the former primary could take the leader key back ({_KEY_RULE}), and its standbys would then "
+                f"need a rebuild; upgrade Patroni, or add --allow {REBUILDS} to your outlast attach command"
             )
             return ExcludedFailure(failure, reason, shortens_list=True)
         hits_route = any(step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
@@ -132,7 +136,22 @@ class InPlace(AttachedPlace):
             return ExcludedFailure(failure, reason, shortens_list=True)
         return super().exclusion(failure, cluster)
 
-    def _takes_leader_key_back(self) -> bool:
+    def _may_strand_standbys(self, failure: FailureMode) -> bool:
+        """Return whether a replaced primary can return as the leader, on a timeline that its standbys cannot follow.
+
+        One that was suspended stays on its old timeline. One that was cut off is promoted again, and learns that
+        its successor's timeline is taken only from an archive.
+        """
+        spec, faults = self.subject.spec, {step.fault for step in failure.drill.timeline}
+        if failure.tolerated or not self._overwrites_leader_key:
+            return False
+        if "net_partition" in faults:
+            members = Deployment(stack_of(spec)).patroni.members.values()
+            return not all(member.restore_command.text and member.uses_rewind for member in members)
+        return "host_frozen" in faults or ("process_pause" in faults and not spec.watchdog)
+
+    @cached_property
+    def _overwrites_leader_key(self) -> bool:
         spec = self.subject.spec
         return any(item.rule == _KEY_RULE for item in system(spec.system)._review(spec) or ())
 

@@ -21,8 +21,10 @@ from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference
 from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history.assessment import Assessment, UntestedItem
 from outlast.plugins._stack.failures import StackFailures
+from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.subject import AssessedCluster
+from outlast.plugins._stack.versions.choice import stated_versions
 from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast.plugins.attached._assess.health import healthy_primary
 from outlast.plugins.attached._host_facts import NodeHosts
@@ -162,6 +164,7 @@ class AttachedPlace:
         cluster.sound_hosts = self._sound_hosts
         if run.spec.system == SYSTEM:  # the causes depend on the settings
             cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
+            cluster.host_versions = stated_versions(stack_of(run.spec))
         replay = "" if run.settings else self.replay(drill.name, run.seed)
         request = RunRequest(run.seed, replay, lab=self.lab, new_folder=partial(_new_folder, run.folder))
         async with cluster.reserve(faults=True):

@@ -17,6 +17,7 @@ from outlast.config import ClusterSpec, to_document
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.facts.model import FACTS_FILE
+from outlast.plugins._deployment.hosts import VERSIONS_FILE
 from outlast.plugins._stack.collect.output import collect_hosts
 from outlast.plugins._stack.fixes import changes_of
 from outlast.plugins._stack.patches import relative_name
@@ -97,10 +98,15 @@ def _changes_on_hosts(
     spec: ClusterSpec, store: Path, settings: Mapping[str, object]
 ) -> tuple[ConfigChange, ...]:
     """Return a fix whose files are named by their host and path, and not by the place of the copy."""
-    return tuple(
-        replace(change, file=by_host(change.file, store), diff=by_host(change.diff, store))
-        for change in changes_of(spec, settings)
-    )
+    changes = []
+    for change in changes_of(spec, settings):
+        if Path(change.file).name == VERSIONS_FILE:  # no host has it; the steps describe the upgrade
+            changes.append(replace(change, file="", diff=""))
+        else:
+            changes.append(
+                replace(change, file=by_host(change.file, store), diff=by_host(change.diff, store))
+            )
+    return tuple(changes)
 
 
 def by_host(text: str, store: Path) -> str:
