@@ -280,6 +280,12 @@ def test_a_refusal_first_offers_to_test_what_the_deployer_builds(case):
     assert (done.code, parsed_by_outlast(command)[-1]) == (64, ["assess", *expected])
 
 
+def test_a_compose_file_is_described_with_the_scripts_that_it_builds_in():
+    write(Path(), {"compose.yml": "services:\n  db1: {build: .}\n", "entrypoint.sh": WRITER})
+    done = outlast_in_process("assess", "compose.yml", "--review-only")
+    assert (done.code, "outlast assess --compose compose.yml" in done.err) == (64, True)
+
+
 @pytest.mark.parametrize(("case", "way"), [("compose", "--compose compose.yml"), ("autobase", "--in-place")])
 def test_a_translation_begins_by_naming_the_way_to_test_the_real_thing(case, way):
     write(Path(), files := CASES[case][0])

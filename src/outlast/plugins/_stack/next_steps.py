@@ -128,7 +128,8 @@ def _described(sources: Sequence[str]) -> list[Unreviewable]:
     paths = [Path(source) for source in sources]
     files = [path for path in paths if not path.is_dir()]
     found = describe([*files, *(file for path in paths if path.is_dir() for file in _files_in(path))])
-    parts = read_repository(files).of(*_PARTS)
+    # A Compose file that only builds its images shows its cluster in the Dockerfiles and scripts beside it.
+    parts = read_repository(files).of(*_PARTS, *(() if found[0].is_deployment else ("compose",)))
     if not parts or len(files) < len(paths):
         return found
     around = describe(list(dict.fromkeys([*files, *_files_in(_project_of(parts[0].path))])))

@@ -84,22 +84,8 @@ class ScratchCluster(AttachedCluster):
                 return host
         return None
 
-    async def needs_restart(self, host: str, program: str) -> bool:
-        """Return whether a killed program stays down, and an operator would restart its container."""
-        state = await self.containers.state(host)
-        if state in ("restarting", "paused") or await self.containers.processes(host, program):
-            return False
-        if program != "postgres":
-            return True
-        if "patroni" in self.containers.containers[host].programs:
-            return state != "running"
-        return not await self._awaits_operator(host)
-
     async def _awaits_operator(self, node: str) -> bool:
-        """Return whether a server stays down after a failover. Starting it could give the cluster two primaries."""
-        if "patroni" in self.containers.containers[node].programs or node not in self.containers.killed:
-            return False
-        return not await self.containers.processes(node, "postgres") and await self.primary() is not None
+        return await self.containers.awaits_operator(node, self)
 
     async def switchover(self, target: str | None) -> str:
         """Run ``patronictl switchover`` on the primary, and return the new one."""
@@ -147,10 +133,10 @@ class ScratchCluster(AttachedCluster):
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
         """Copy the output of each container."""
-        notes = []
+        notes, passwords = [], self.credentials.passwords.values()
         for host in self.containers.containers:
             try:
-                await copy_log(self.containers, host, self.lab.folder / "logs" / host)
+                await copy_log(self.containers, host, self.lab.folder / "logs" / host, passwords)
             except HostError as error:
                 notes.append(f"cannot read the log of {host}: {error.message}")
         return CollectedLogs(notes=tuple(notes), system=self.containers.facts["manager"])

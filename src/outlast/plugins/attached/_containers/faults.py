@@ -7,7 +7,7 @@ import random
 import secrets
 import signal
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, cast
+from typing import Final, cast
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, number, of_target
@@ -182,7 +182,7 @@ class _SignalledProgram(_ContainerFault):
         program = self._program(host, injection.params)
         if self.name == "process_pause":
             await self.machines.signal(host, program, signal.SIGCONT)
-        elif await cast("Any", cluster).needs_restart(host, program):
+        elif await self.machines.needs_restart(host, program, cluster):
             await self.machines.boot(host)
 
 

@@ -13,6 +13,7 @@ from outlast.hosts.docker._project_control import ContainerProcess, ProjectContr
 from outlast.hosts.docker.daemon import TIMEOUT_S
 from outlast.plugins.attached._containers import RECORD
 from outlast.plugins.attached._containers.programs import program_of
+from outlast.systems.base import Cluster
 from outlast.timeout_scaling import scaled
 
 _DOCKER_STOP_S: Final = 10
@@ -76,6 +77,23 @@ class ContainerMachines:
             self.killed.add(host)
         pids = [process.pid for process in await self.processes(host, program)]
         await self.call(host, "send_signal", pids=pids, number=number)
+
+    async def needs_restart(self, host: str, program: str, cluster: Cluster) -> bool:
+        """Return whether a killed program stays down, and an operator would restart its container."""
+        state = await self.state(host)
+        if state in ("restarting", "paused") or await self.processes(host, program):
+            return False
+        if program != "postgres":
+            return True
+        if "patroni" in self.containers[host].programs:
+            return state != "running"
+        return not await self.awaits_operator(host, cluster)
+
+    async def awaits_operator(self, node: str, cluster: Cluster) -> bool:
+        """Return whether a server stays down after a failover. Starting it could give the cluster two primaries."""
+        if "patroni" in self.containers[node].programs or node not in self.killed:
+            return False
+        return not await self.processes(node, "postgres") and (await cluster.view()).primary is not None
 
     async def stop(self, host: str, stop_s: int | None = None) -> None:
         """Stop a container, which its restart policy then leaves alone.

@@ -20,6 +20,7 @@ from outlast.plugins._stack.patches import patched, relative_name
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
+from outlast.plugins._stack.unit_fixes import RESTART_POLICY
 from outlast.plugins.compose._scratch.running_files import UNITS
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
@@ -41,16 +42,14 @@ class ProjectFix:
         files: The new content of some of its files.
         diffs: The same as a patch.
         expected: The lines that those must bring into the containers' files, by ``HOST/PATH``.
-        untraced: The new lines that have no source in the project, likewise.
         dynamic: The changes of Patroni's dynamic configuration.
         edits_live: Whether the patch lacks some of those, so that patronictl must make them.
-        obstacle: Why no copy can be given this fix, or "".
+        obstacle: Why no copy can be given this fix, or "". The report then prints its settings with this reason.
     """
 
     files: dict[Path, bytes] = field(default_factory=dict)
     diffs: list[ConfigChange] = field(default_factory=list)
     expected: dict[str, list[str]] = field(default_factory=dict)
-    untraced: dict[str, list[str]] = field(default_factory=dict)
     dynamic: Mapping[tuple[str, ...], object] = field(default_factory=dict)
     edits_live: bool = False
     obstacle: str = ""
@@ -58,10 +57,6 @@ class ProjectFix:
     def changes(self) -> tuple[ConfigChange, ...]:
         """Return the patch, and the steps."""
         steps = [_REDEPLOY] if self.diffs else []
-        for file, lines in self.untraced.items():
-            steps.append(
-                f"(untested) Have the container's file {file.replace('/', ':/', 1)} say: {'; '.join(lines)}"
-            )
         if self.dynamic:
             command = redacted_command(
                 ["patronictl", "edit-config", "--force", *edit_config_options(self.dynamic)]
@@ -108,20 +103,16 @@ def project_fix(
         elif file == LIVE_SETTINGS or (fix.dynamic and _differs_only_in_bootstrap(Path(path), text)):
             fix.edits_live = True
         else:
-            fix.untraced[file] = added
+            return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
     try:
         for source, text in _with_restarts(sources, sources.edited(edits), restarted).items():
             diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text
             fix.files[source] = text.encode()
             fix.diffs.append(ConfigChange(relative_name(str(source)), diff))
     except NotEditableError:  # a line holds a secret, or the YAML cannot be edited in place
-        return ProjectFix(
-            untraced=fix.untraced | fix.expected, obstacle="Outlast cannot edit your files for it"
-        )
+        return ProjectFix(obstacle="Outlast cannot edit your files for it")
     if fixed.watchdog and not spec.watchdog:
         fix.obstacle = "a scratch copy has no watchdog device"
-    elif fix.untraced:
-        fix.obstacle = f"{min(fix.untraced).replace('/', ':/', 1)} was not traced to your files"
     elif fix.edits_live and any("parameters" in key for key in fix.dynamic):
         fix.obstacle = "it was not traced to your files, and may need a restart of PostgreSQL"
     return fix
@@ -133,7 +124,7 @@ def _with_restarts(sources: ProjectSources, texts: dict[Path, str], services: se
         for file in reversed(sources.compose_files):
             text = texts.get(file) or "".join(sources.lines[file])
             if service in as_mapping(Source(str(file), text).yaml().data.get("services")):
-                texts[file] = with_values(text, {("services", service, "restart"): "unless-stopped"})
+                texts[file] = with_values(text, {("services", service, "restart"): RESTART_POLICY})
                 break
         else:
             raise NotEditableError
