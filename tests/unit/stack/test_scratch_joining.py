@@ -90,11 +90,16 @@ def test_a_node_that_fails_is_reported_with_its_own_error(
     assert raised.value.message.endswith("db: initdb: error: no such locale")
 
 
-def test_a_node_that_has_not_joined_is_a_decisive_difference_but_a_client_or_a_job_is_not() -> None:
-    primary, *others = (
-        SurveyedContainer(own, ("one image",), {})
-        for own in (details("db1"), details("db2"), details("client"), details("migrate", "exited"))
-    )
-    (difference,) = _left_out(JoinedCluster([primary], {}, [], others), Path("compose.yml"))
-    assert difference.decisive
-    assert difference.yours.startswith("db2")
+def test_a_node_or_a_proxy_that_is_left_out_is_a_decisive_difference() -> None:
+    alike = [details("db1"), details("db2"), details("client"), details("migrate", "exited")]
+    primary, *others = (SurveyedContainer(own, ("one image",), {}) for own in alike)
+    others += [SurveyedContainer(details(name), (name,), {}) for name in ("pgcat", "edge", "web")]
+    services: dict[str, Any] = {other.service: {} for other in others}
+    services["edge"]["ports"] = [{"target": 10000, "published": "5432"}]
+    services["web"]["ports"] = [{"target": 80, "published": "8080"}]
+    found = _left_out(JoinedCluster([primary], {}, [], others), {"services": services}, Path("compose.yml"))
+    assert [(own.yours.partition(",")[0], own.decisive) for own in found] == [
+        ("db2", True),
+        ("pgcat", True),
+        ("edge", True),
+    ]

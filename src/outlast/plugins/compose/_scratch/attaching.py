@@ -35,6 +35,8 @@ from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
 
 _ENTRY_TIMEOUT_S: Final = 90.0
+_DATABASE_PORTS: Final = frozenset({"5432", "6432"})
+_OTHER_POOLER: Final = re.compile(r"pgcat|pgdog|odyssey|pgagroal|supavisor|proxysql")
 
 
 def deployed_spec(
@@ -54,10 +56,12 @@ def deployed_spec(
     spec = ClusterSpec(**document | {"stack": document["stack"] | stated})
     if reason := system(SYSTEM).illegal(spec):
         raise ConfigError(reason, key="--set")
-    return replace(spec, differences=(*project.differences, *_left_out(found, project.files[0])))
+    return replace(
+        spec, differences=(*project.differences, *_left_out(found, project.resolved, project.files[0]))
+    )
 
 
-def _left_out(found: JoinedCluster, file: Path) -> Iterator[LabDifference]:
+def _left_out(found: JoinedCluster, model: ComposeModel, file: Path) -> Iterator[LabDifference]:
     """Yield each container that may be a node or a proxy which has not joined. The rest must not pass for the whole."""
     for other in found.others:
         if other.resembles(found.members):
@@ -69,6 +73,19 @@ def _left_out(found: JoinedCluster, file: Path) -> Iterator[LabDifference]:
                 yours=f"{other.host}, whose name or image suggests a part of the cluster",
                 lab=f"the cluster is tested without it, because {reason}",
             )
+        elif other.state != "done" and not other.programs and _may_be_proxy(other, model):
+            yield LabDifference(
+                file=str(file),
+                yours=f"{other.host}, whose name, image or published port suggests a proxy for the database",
+                lab="the clients bypass it, because Outlast does not know its program",
+            )
+
+
+def _may_be_proxy(container: SurveyedContainer, model: ComposeModel) -> bool:
+    published = model["services"][container.service].get("ports", ())
+    ports = {str(port.get(end)) for port in published for end in ("target", "published")}
+    label = f"{container.service} {container.details['Config']['Image']}"
+    return bool(ports & _DATABASE_PORTS or (_OTHER_POOLER.search(label) and "exporter" not in label))
 
 
 def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeModel) -> str:
