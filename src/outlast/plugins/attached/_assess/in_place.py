@@ -146,8 +146,8 @@ class InPlace(AttachedPlace):
         if failure.tolerated or not self._overwrites_leader_key:
             return False
         if "net_partition" in faults:
-            members = Deployment(stack_of(spec)).patroni.members.values()
-            return not all(member.restore_command.text and member.uses_rewind for member in members)
+            nodes = Deployment(stack_of(spec)).patroni.nodes
+            return not all(node.restore_command.text and node.uses_rewind for node in nodes)
         return "host_frozen" in faults or ("process_pause" in faults and not spec.watchdog)
 
     @cached_property
