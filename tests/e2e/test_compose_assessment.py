@@ -2,59 +2,85 @@
 
 from __future__ import annotations
 
-import json
-import os
+import shlex
 import shutil
 import subprocess
-import sys
 from pathlib import Path
+from typing import Any
 
 import pytest
 from daemon import need_base_image
+from program import Done, outlast
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(7200)]
 
 PROJECT = Path(__file__).parents[1] / "data" / "scratch-patroni"
 
 
-@pytest.fixture
-def project(tmp_path: Path) -> Path:
+@pytest.fixture(autouse=True)
+def _in_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     need_base_image()
-    return Path(shutil.copytree(PROJECT, tmp_path / "shop"))
+    monkeypatch.chdir(shutil.copytree(PROJECT, tmp_path / "shop"))
 
 
-def assess(project: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    variables = {"OUTLAST_STATE": str(project.parent / "state")}
-    command = [sys.executable, "-m", "outlast", "assess", "--compose", "compose.yml", *options]
-    return subprocess.run(
-        command, cwd=project, env=os.environ | variables, capture_output=True, text=True, check=False
-    )
+def assess(*options: str) -> Done:
+    return outlast("assess", "--compose", "compose.yml", *options, timeout_s=7000)
 
 
-def test_a_whole_assessment_fails_the_project_and_patches_its_own_files(project: Path) -> None:
-    done = assess(project, "--rto", "45s", "--accept", "manager-hang", "--json")
-
-    report = json.loads(done.stdout)
-    assert (done.returncode, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.stderr
-    fails = {failure["name"]: bool(failure["fails_with"]) for failure in report["tested"]}
-    still_fails = {failure["name"]: bool(failure["fails_with"]) for failure in report["tested_with_fix"]}
-    assert not any(fails[name] for name in ("switchover", "postgres-kill", "network-blip"))
-    # Nothing restarts the proxy, and a primary whose Patroni hangs goes on committing beside the new one.
-    assert fails["haproxy-kill"]
-    assert next(failure for failure in report["tested"] if failure["name"] == "manager-hang")["two_writers_s"]
-    assert not still_fails["haproxy-kill"]
-    subprocess.run(["patch", "-p1", "-i", report["patch_file"]], cwd=project, check=True)
-    assert (project / "compose.yml").read_text().count("restart: unless-stopped") == 3
-    stored = [path.read_bytes() for path in (project.parent / "state").rglob("*") if path.is_file()]
-    assert not any(b"canary-" in content for content in [*stored, (done.stdout + done.stderr).encode()])
+def failing(tested: list[dict[str, Any]]) -> set[str]:
+    return {failure["name"] for failure in tested if failure["fails_with"]}
 
 
-def test_a_cluster_that_does_not_come_up_quotes_the_container_at_fault(project: Path) -> None:
-    with (project / "haproxy.cfg").open("a") as file:
+def apply_patch(printed: str) -> None:
+    """Run the command that a report prints."""
+    command = next(line for line in printed.splitlines() if "git apply" in line)
+    subprocess.run(shlex.split(command[command.index("git apply") :]), check=True)
+
+
+def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list(tmp_path: Path) -> None:
+    script = Path("start.sh").read_text()
+
+    done = assess("--rto", "60s", "--accept", "manager-hang", "--json")
+
+    report = done.json
+    assert (done.code, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.err
+    names = {failure["name"] for failure in report["tested"]}
+    assert names >= {"switchover", "primary-power-off", "primary-partition", "manager-kill", "rolling-reboot"}
+    assert failing(report["tested"]) == {"dcs-down"}
+    assert {failure["name"] for failure in report["tested_with_fix"]} == names
+    assert failing(report["tested_with_fix"]) == set()
+    assert report["recommendation"]["verified"], report["recommendation"]["result"]
+    assert Path("start.sh").read_text() == script
+    apply_patch(outlast("report", Path(report["store"]).name).out)
+    assert "    failsafe_mode: true\n" in Path("start.sh").read_text()
+    stored = [path.read_bytes() for path in (tmp_path / "state").rglob("*") if path.is_file()]
+    assert any(b"replicator" in content for content in stored)  # the entrypoint prints its file
+    assert not any(b"canary-" in content for content in [*stored, (done.out + done.err).encode()])
+
+
+def test_a_proxy_that_stays_down_gets_a_restart_policy(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COMPOSE_PROFILES", "proxy")
+
+    before = assess("--only", "haproxy-kill")
+
+    text = " ".join(before.out.split())
+    assert before.code == 1, before.err
+    assert "services.proxy.restart=unless-stopped" in text
+    assert "a fix passed the selected failures" in text
+    apply_patch(before.out)
+    after = assess("--only", "haproxy-kill", "--json").json
+    assert (after["selected_verdict"], failing(after["tested"])) == ("pass", set())
+
+
+def test_a_cluster_that_does_not_come_up_quotes_the_container_at_fault(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("COMPOSE_PROFILES", "proxy")
+    with Path("haproxy.cfg").open("a") as file:
         file.write("    no-such-keyword\n")
 
-    done = assess(project)
+    done = assess()
 
-    assert done.returncode == 2, done.stderr
-    assert "the container of proxy is exited" in done.stderr
-    assert "no-such-keyword" in done.stderr
+    assert done.code == 2, done.err
+    assert "the container of proxy is exited" in done.err
+    assert "no-such-keyword" in done.err

@@ -275,6 +275,13 @@ async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None])
         say(f"the leader of the DCS cannot be moved to {node}, so the downtime may not be the longest")
 
 
+@runtime_checkable
+class _RecordsSyncLate(Protocol):
+    """A cluster whose view shows a synchronous standby before the manager would promote that standby."""
+
+    sync_record_delay_s: float
+
+
 async def _healthy_again(cluster: Cluster) -> None:
     """Wait until the cluster is healthy and, with synchronous replication, has a synchronous standby.
 
@@ -291,6 +298,8 @@ async def _healthy_again(cluster: Cluster) -> None:
 
     with contextlib.suppress(ClusterError):
         await wait_for(unhealthy, unscaled(cluster.model.outage_s), "a healthy cluster")
+    if isinstance(cluster, _RecordsSyncLate) and cluster.spec.sync != "off":
+        await asyncio.sleep(cluster.sync_record_delay_s)
 
 
 async def _worst_moment(

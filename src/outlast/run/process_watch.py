@@ -30,6 +30,13 @@ class ShowsWaits(Protocol):
         ...
 
 
+@runtime_checkable
+class _ListsProcesses(Protocol):
+    """A cluster whose hosts run no agent, so that it lists their processes itself."""
+
+    async def processes_on(self, node: str) -> Sequence[ProcessInfo]: ...
+
+
 class ProcessWatch:
     """Samples the processes of every node, and records the waits that appear in two consecutive samples."""
 
@@ -55,6 +62,11 @@ class ProcessWatch:
         finally:
             await stop_polling(*tasks)
 
+    async def _processes(self, host: Host) -> Sequence[ProcessInfo]:
+        if isinstance(self._cluster, _ListsProcesses):
+            return await self._cluster.processes_on(host.name)
+        return await host.processes()
+
     async def _watch(self, cluster: ShowsWaits, host: Host) -> None:
         before: Mapping[tuple[int, str], str] = {}
         while True:
@@ -62,7 +74,7 @@ class ProcessWatch:
             now: Mapping[tuple[int, str], str] = {}
             with contextlib.suppress(OutlastError, OSError, TimeoutError):  # the host is off or frozen
                 async with asyncio.timeout(TIMEOUT_S):
-                    now = cluster.waits(await host.processes())
+                    now = cluster.waits(await self._processes(host))
             for key in sorted(now.keys() & before.keys()):
                 self._groups.add(Said(now_ns(), host.name, LOG, now[key]))
             before = now

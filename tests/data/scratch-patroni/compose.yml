@@ -12,6 +12,7 @@ services:
     restart: unless-stopped
     environment: {NODE: db2}
   proxy:
+    profiles: [proxy]
     image: shop
     command: haproxy -W -db -f /etc/proxy.cfg
     volumes: ["./haproxy.cfg:/etc/proxy.cfg:ro"]

@@ -9,7 +9,7 @@ bootstrap:
     ttl: 20
     loop_wait: 2
     retry_timeout: 4
-    failsafe_mode: true
+    synchronous_mode: true
     postgresql:
       use_pg_rewind: true
   initdb: [data-checksums]
@@ -24,4 +24,5 @@ postgresql:
     superuser: {username: postgres, password: canary-4f1c}
     replication: {username: replicator, password: canary-9b2e}
 END
+cat /tmp/node.yml
 exec patroni /tmp/node.yml

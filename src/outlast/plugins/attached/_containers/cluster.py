@@ -15,7 +15,7 @@ from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, HostError
 from outlast.faults.base import Fault
 from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.hosts.base import Lab
+from outlast.hosts.base import Lab, ProcessInfo
 from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
 from outlast.plugins.attached._containers.logs import copy_log
 from outlast.plugins.attached._containers.machines import ContainerMachines
@@ -23,6 +23,7 @@ from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import session
 from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.servers import process_watch
 from outlast.plugins.postgres.servers.remote_probe import ServerSighting
 from outlast.systems import credentials
 from outlast.systems.base import ClusterView
@@ -35,6 +36,9 @@ _NOT_EXECUTABLE: Final = (126, 127)
 
 class ScratchCluster(AttachedCluster):
     """A cluster in containers that Outlast has started, and will remove."""
+
+    sync_record_delay_s = 4.0
+    """Patroni up to 3.0 waits 2 s before it records in the DCS that a standby has become synchronous."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.containers = ContainerMachines(lab.folder)
@@ -75,6 +79,20 @@ class ScratchCluster(AttachedCluster):
                 return replace(view, ready=False, missing=f"the container of {host} is {state}")
         return view
 
+    async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
+        """Return the server's processes. Those of a paused container wait for nothing."""
+        if await self.containers.state(node) != "running":
+            return ()
+        return [
+            ProcessInfo(process.pid, process.parent, process.name, "S", " ".join(process.argv).strip())
+            for process in await self.containers.processes(node, "postgres")
+            if process.argv[0].startswith("postgres: ")
+        ]
+
+    def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
+        """Return what those processes wait for."""
+        return process_watch.waits(processes)
+
     async def entry_host(self) -> str | None:
         """Return the host that has the address to which clients connect first."""
         address = str(conninfo_to_dict(self.attached.clients)["host"]).partition(",")[0]
@@ -107,8 +125,10 @@ class ScratchCluster(AttachedCluster):
             new = await self.primary()
             return f"patronictl on {old}: {output}" if new in (None, old) else ""
 
-        with accepted():  # the user's own command failed, so that counts against the cluster
-            await wait_for(unmoved, 0 if status else _MOVE_S, "a new primary")
+        if status:  # Patroni was not asked, so this says nothing about the cluster
+            raise HostError(f"patronictl {verb} failed on {old}: {output}")
+        with accepted():  # a refusal by Patroni counts against the cluster
+            await wait_for(unmoved, 0 if "failed, details" in output else _MOVE_S, "a new primary")
         return str(new)
 
     async def patronictl(self, node: str, *arguments: str) -> tuple[int, str]:

@@ -31,6 +31,7 @@ from outlast.systems.assessment import FailureMode
 
 _ENTRY: Final = "stack.entry="
 _RECOVERY_S: Final = 90.0
+_OF_TIMING: Final = ("outage", "leader_changes")
 _STARTED_BY_HAND: Final = (
     "after a power failure or a stop, Outlast starts the container again, whatever its policy"
 )
@@ -134,9 +135,7 @@ class _ScratchPlace(AttachedPlace):
         self._primary, self._running = primary, None
         end = await super().run(run)
         # Pgpool-II may have detached a node, which the servers do not show.
-        if end.document.get("verdict") == "pass" and not any(
-            "pgpool" in own for own in self._copy.programs.values()
-        ):
+        if _did_no_damage(end) and not any("pgpool" in own for own in self._copy.programs.values()):
             self._running = run.spec
         return end
 
@@ -167,6 +166,12 @@ class _ScratchPlace(AttachedPlace):
             replace(item, file=named(item.file), summary=named(item.summary)) for item in assessment.review
         )
         return replace(assessment, review=review)
+
+
+def _did_no_damage(end: RunEnd) -> bool:
+    """Return whether a run has proved that the nodes are back, with the same data and features."""
+    checks = end.document.get("checks", ())
+    return bool(checks) and all(check["verdict"] == "pass" or check["name"] in _OF_TIMING for check in checks)
 
 
 def _on_containers(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:
