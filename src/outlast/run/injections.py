@@ -459,7 +459,7 @@ class Injections:
             self._update(opened, evidence=f"{self.records[opened.place].evidence}; NOT HEALED: {error}")
             self._say(f"{opened.injection.fault} could not be healed: {error}")
             return
-        if record.ending is None and (end := opened.fault._end_found_by_healing(opened.injection)):
+        if not record.ending and (end := opened.fault._end_found_by_healing(opened.injection)):
             self._update(opened, ending=end.ending, ending_evidence=end.evidence, ended_ns=end.at_ns)
         healed = now_ns()
         record = self._update(opened, healed_ns=healed)

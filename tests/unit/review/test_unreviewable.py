@@ -289,7 +289,8 @@ def test_a_compose_file_is_described_with_the_scripts_that_it_builds_in():
 @pytest.mark.parametrize(("case", "way"), [("compose", "--compose compose.yml"), ("autobase", "--in-place")])
 def test_a_translation_begins_by_naming_the_way_to_test_the_real_thing(case, way):
     write(Path(), files := CASES[case][0])
-    assert way in " ".join(outlast_in_process("assess", *files, "--dry-run").err.split())
+    for sources in (files, ["."]):
+        assert way in " ".join(outlast_in_process("assess", *sources, "--dry-run").err.split())
 
 
 def test_each_inventory_gets_a_command_and_no_directory_is_overwritten():

@@ -88,7 +88,7 @@ def responding(_container: str, places: list[tuple[str, int]], timeout_s: float)
     """Return the addresses and ports that accept or refuse a connection from the container."""
     _enter_network()
     with ThreadPoolExecutor(len(places) + 1) as threads:
-        results = threads.map(lambda place: remote_agent.knock(*place, timeout_s, asks=False), places)
+        results = threads.map(lambda place: remote_agent.knock(place[0], place[1], timeout_s, False), places)
         return [place for place, result in zip(places, results, strict=True) if result != "silent"]
 
 

@@ -61,6 +61,10 @@ def instead_of_translating(sources: Sequence[str]) -> str:
     for file in filter(os.path.isfile, sources):
         if step := as_deployed_step(format_of(file) or "", Path(file)):
             return f"{file} is only translated; {step}"
+    for directory in filter(os.path.isdir, sources):
+        found = _described([directory])[0]
+        if step := as_deployed_step(found.kind, found.file):
+            return f"{directory} is only translated; {step}"
     return ""
 
 

@@ -445,7 +445,8 @@ class AttachedSpec:
     @property
     def host_names(self) -> tuple[str, ...]:
         """The names of all machines, the nodes' first."""
-        return tuple(dict.fromkeys(entry.name for entry in (*self.nodes, *self.hosts)))
+        names = [node.name for node in self.nodes] + [host.name for host in self.hosts]
+        return tuple(dict.fromkeys(names))
 
     @property
     def dcs_hosts(self) -> tuple[str, ...]:

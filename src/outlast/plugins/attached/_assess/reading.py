@@ -75,15 +75,16 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
         spec = _as_deployed(directory, attached, request)
     except ConfigError as error:
         return await _translated(attached, by_host(error.message, request.store))
-    by_via = {host.via: host.name for host in attached.hosts}
-    names = {host.name: by_via[host.live.access.via] for host in collected}
+    by_via = {str(host.via): host.name for host in attached.hosts}
+    names = {host.name: by_via[str(host.live.access.via)] for host in collected}
     subject = AssessedCluster(spec, (), (attached.name,), partial(_changes_on_hosts, spec, request.store))
     return RunningDeployment(subject, names, _digest_of_files(directory))
 
 
 def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest) -> ClusterSpec:
     """The cluster itself runs, so nothing that a lab would do differently applies."""
-    document = describe([str(directory)]) | {"name": attached.name, "differences": []}
+    document = describe([str(directory)])
+    document |= {"name": attached.name, "differences": []}
     document["stack"] = {**document["stack"], "ignore": list(request.ignore)}
     if attached.clients:
         stated = conninfo_to_dict(attached.clients)

@@ -250,8 +250,8 @@ class _CutContainer(_ContainerFault):
     async def inject(self, host: str, injection: Injection) -> None:
         (peers, ports), tables = self._far_end(host, injection.params), self._tables(host, injection)
         far = [address for peer in peers for address in self.machines.containers[peer].addresses.values()]
-        ends = tuple(tables), (*far, _VRRP_GROUP)
-        rules = [Rule(*ends, ports=tuple(ports)), Rule(*reversed(ends), ports=tuple(ports))]
+        own, others = tuple(tables), (*far, _VRRP_GROUP)
+        rules = [Rule(own, others, ports=tuple(ports)), Rule(others, own, ports=tuple(ports))]
         await self._filter(host, *(cut_table(name, rules, address) for address, name in tables.items()))
 
     async def proof(self, host: str, injection: Injection) -> Effect:

@@ -50,7 +50,7 @@ class ContainerMachines:
 
     def __init__(self, folder: Path) -> None:
         self.facts = json.loads((folder / RECORD).read_text())
-        self.containers = {
+        self.containers: dict[str, ClusterContainer] = {
             host: ClusterContainer(**fields) for host, fields in self.facts["containers"].items()
         }
         self.control = ProjectControl(self.facts["project"], Path(self.facts["agent"]))

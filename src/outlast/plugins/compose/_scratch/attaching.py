@@ -43,7 +43,8 @@ def deployed_spec(
     project: ScratchProject, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
 ) -> ClusterSpec:
     """Return the cluster whose files are below ``top``. entry: the user's, or "". Raises ConfigError."""
-    document = describe([str(top)]) | {"name": as_name(project.files[0].parent.name), "differences": []}
+    document = describe([str(top)])
+    document |= {"name": as_name(project.files[0].parent.name), "differences": []}
     of_units = [
         item.rule
         for item in review_files([str(top)])
@@ -121,7 +122,7 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
     record = {
-        **{key: facts[key] for key in ("manager", "dcs_ports", "failback_s", "settings")},  # type: ignore[literal-required]
+        **{key: facts[key] for key in ("manager", "dcs_ports", "failback_s", "settings")},
         "project": name,
         "agent": str(agent),
         "sync": spec.sync,

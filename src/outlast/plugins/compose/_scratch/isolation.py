@@ -44,7 +44,7 @@ class IsolatedModel:
         self._name, self._files, self._resolved = name, files, resolved
         self.refusals = list(refused_keys(resolved, allow_network=allow_network))
         self.changes: dict[tuple[str, str], list[str]] = {}
-        self.model = _without_extensions(copy.deepcopy(resolved)) | {"name": name}
+        self.model: ComposeModel = _without_extensions(copy.deepcopy(resolved)) | {"name": name}
         self._built = dict(self._built_images())
         for key, service in self.model["services"].items():
             self._isolate_image(key, service)

@@ -225,7 +225,8 @@ async def _joined(
                 f"cannot log in to {server.host} as a superuser: {error.message}", server
             ) from None
         groups.setdefault(system_id, []).append((is_standby, server, port, login))
-    nodes = sorted(max(groups.values(), key=len), key=lambda node: node[0])
+    largest = max(groups.values(), key=len)
+    nodes = sorted(largest, key=lambda node: node[0])
     ports = {server.host: port for _, server, port, _ in nodes}
     (is_standby, primary, _, superuser), *standbys = nodes
     if is_standby or not all(node[0] for node in standbys):

@@ -83,9 +83,8 @@ class ProjectSources:
     ) -> LineEdits:
         """Replace lines that the source has literally, or insert after a line that may hold a variable there."""
         lines, places = self.lines[source], dict[int, int]()
-        matcher = SequenceMatcher(
-            None, *([line.strip() for line in text] for text in (old, lines)), autojunk=False
-        )
+        rendered, stated = ([line.strip() for line in text] for text in (old, lines))
+        matcher = SequenceMatcher(None, rendered, stated, autojunk=False)
         for kind, start, end, source_start, source_end in matcher.get_opcodes():
             if kind == "equal" or (not replaced and end - start == source_end - source_start):
                 places.update(zip(range(start, end), range(source_start, source_end), strict=True))
