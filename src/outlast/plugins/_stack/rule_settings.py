@@ -84,6 +84,7 @@ def _of_managers(deployment: Deployment) -> _Settings:
         yield "repmgr.child_nodes_disconnect_command", "set" if has_fence else ""
     for pgpool in deployment.pgpools:
         yield "pgpool.auto_failback", pgpool.is_on("auto_failback")
+        yield "pgpool.promotes", pgpool.has_failover_command or bool(deployment.running("patroni", "repmgrd"))
 
 
 def _of_proxies(deployment: Deployment) -> _Settings:

@@ -67,6 +67,18 @@ rules:
       - text: Make sure that no single failure can take out a majority of the Pgpool-II instances.
         risk: none
 
+  - id: no-failover-command
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    settings: {pgpool.promotes: 'off'}
+    cause: Pgpool-II detached {node}, but has no failover_command that promotes a standby; {outcome}.
+    when:
+      - *check-failed
+    remedy:
+      - text: Set failover_command to a script that fences the old primary and promotes a standby.
+        risk: With asynchronous replication, an automatic failover can lose commits.
+    permanent: true
+
   - id: failover-hangs
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]

@@ -17,7 +17,7 @@ from outlast.faults.base import Fault
 from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.hosts.base import Lab, ProcessInfo
 from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
-from outlast.plugins.attached._containers.logs import copy_log
+from outlast.plugins.attached._containers.logs import copy_log, last_line
 from outlast.plugins.attached._containers.machines import ContainerMachines
 from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.attached.guarded import AttachedCluster
@@ -30,6 +30,7 @@ from outlast.systems.base import ClusterView
 from outlast.systems.remote import CollectedLogs
 from outlast.systems.wait import accepted, wait_for
 
+_DOWN: Final = ("exited", "restarting")
 _MOVE_S: Final = 10.0
 _NOT_EXECUTABLE: Final = (126, 127)
 
@@ -72,11 +73,10 @@ class ScratchCluster(AttachedCluster):
         """Return the servers' state. The cluster is not ready while one of its other containers is down."""
         view = await super().view()
         for host, container in self.containers.containers.items() if view.ready else ():
-            if not container.port and (state := await self.containers.state(host)) in (
-                "exited",
-                "restarting",
-            ):
-                return replace(view, ready=False, missing=f"the container of {host} is {state}")
+            if not container.port and (state := await self.containers.state(host)) in _DOWN:
+                last = await last_line(self.containers, host, self.credentials.passwords.values())
+                missing = f"the container of {host} is {state}, and its log ends with: {last}"
+                return replace(view, ready=False, missing=missing)
         return view
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
