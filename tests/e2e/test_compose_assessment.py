@@ -40,7 +40,8 @@ def apply_patch(printed: str) -> None:
 def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list(tmp_path: Path) -> None:
     script = Path("start.sh").read_text()
 
-    done = assess("--rto", "60s", "--accept", "manager-hang", "--json")
+    # Debian's Patroni 3.0 takes the leader key back when it wakes up, which no setting prevents.
+    done = assess("--rto", "60s", "--accept", "manager-hang,frozen-primary", "--json")
 
     report = done.json
     assert (done.code, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.err

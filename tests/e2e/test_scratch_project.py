@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import signal
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -14,7 +15,8 @@ import pytest
 from daemon import BASE_IMAGE, need_base_image
 from scratch_copies import left_of
 
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, HostError
+from outlast.hosts.docker._project_control import ProjectControl
 from outlast.hosts.docker.compose import program, resources
 from outlast.plugins.compose._scratch.project import ScratchProject
 
@@ -148,6 +150,24 @@ def test_the_running_project_its_data_its_tags_and_its_files_are_untouched(name:
         asyncio.run(project.remove())
     assert left_of(project.name) == []
     assert real_project() == before
+
+
+@pytest.mark.usefixtures("_running")
+async def test_the_agent_acts_only_on_the_containers_of_the_copy(name: str, file: Path) -> None:
+    project = ScratchProject.plan([file])
+    control, db = ProjectControl(project.name, project.folder / "agent"), f"{project.name}-db-1"
+    try:
+        await project.start()
+        (project.folder / "agent").mkdir()
+        await control.start_agent()
+        with pytest.raises(HostError, match="is not an isolated container of"):
+            await control.call(f"{name}-first", "send_signal", pids=[1], number=signal.SIGKILL)
+        assert await control.read(db, "/baked") == {"/baked": "old"}
+        await control.call(db, "send_signal", pids=[1], number=signal.SIGKILL)
+        assert docker("wait", db) == "137"
+    finally:
+        await project.remove()
+    assert docker("inspect", "--format={{.State.Status}}", f"{name}-first") == "running"
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,5 @@
 #!/bin/sh
+# The timeouts are below the minimum of later Patronis, so that the whole list is short.
 cat > /tmp/node.yml <<END
 scope: shop
 name: $NODE
@@ -6,8 +7,8 @@ restapi: {listen: "0.0.0.0:8008", connect_address: "$NODE:8008"}
 etcd3: {hosts: "store:2379"}
 bootstrap:
   dcs:
-    ttl: 20
-    loop_wait: 2
+    ttl: 10
+    loop_wait: 1
     retry_timeout: 4
     synchronous_mode: true
     postgresql:

@@ -21,12 +21,12 @@ from outlast.plugins.attached._containers.logs import copy_log, last_line
 from outlast.plugins.attached._containers.machines import ContainerMachines
 from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.session import session
+from outlast.plugins.attached.session import SCHEMA_NOTE, session
 from outlast.plugins.attached.spec import AttachedSpec
 from outlast.plugins.postgres.servers import process_watch
 from outlast.plugins.postgres.servers.remote_probe import ServerSighting
 from outlast.systems import credentials
-from outlast.systems.base import ClusterView
+from outlast.systems.base import ClusterView, Role
 from outlast.systems.remote import CollectedLogs
 from outlast.systems.wait import accepted, wait_for
 
@@ -65,6 +65,9 @@ class ScratchCluster(AttachedCluster):
         shutil.rmtree(self.lab.folder / "logs", ignore_errors=True)
         async with session(self, faults=False):
             yield
+            # A copy without a standby is replaced anyway, and dropping the schema might wait long for one.
+            if not any(node.healthy and node.role is Role.STANDBY for node in (await self.view()).nodes):
+                (self.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
         """Keep the mode of the configuration. The servers show none while no standby is synchronous."""

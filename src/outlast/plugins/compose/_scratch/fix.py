@@ -14,7 +14,7 @@ from outlast.config.importers.base import Source
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.formats.yaml import read_yaml
 from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS
+from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.patches import patched, relative_name
 from outlast.plugins._stack.reader import stack_of
@@ -102,6 +102,8 @@ def project_fix(
             fix.expected[file] = added
         elif file == LIVE_SETTINGS or (fix.dynamic and _differs_only_in_bootstrap(Path(path), text)):
             fix.edits_live = True
+        elif file == VERSIONS_FILE:
+            return ProjectFix(obstacle="Outlast cannot upgrade Patroni in your image")
         else:
             return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
     try:
