@@ -51,6 +51,9 @@ class ScriptedProject:
     async def docker(self, name: str, method: str, **_arguments: object) -> object:
         return f"{name}: {TRACEBACK}".encode() if method == "logs" else {"RootFS": {"Layers": [name]}}
 
+    async def read(self, _name: str, path: str) -> dict[str, str]:
+        return {path: f"text of {path}\n"}
+
     async def processes(self, name: str) -> list[ContainerProcess]:
         program = self._step[name][1]
         return [ContainerProcess(1, 0, 0, program, False, "0:0", "/", [program])] if program else []
@@ -103,3 +106,21 @@ def test_a_node_or_a_proxy_that_is_left_out_is_a_decisive_difference() -> None:
         ("pgcat", True),
         ("edge", True),
     ]
+
+
+@pytest.mark.parametrize(
+    ("variables", "login"),
+    [
+        (["POSTGRES_USER=shop"], ("shop", "")),
+        (
+            ["POSTGRES_USER_FILE=/user", "POSTGRES_PASSWORD_FILE=/secret"],
+            ("text of /user", "text of /secret"),
+        ),
+    ],
+)
+def test_a_login_is_found_as_the_official_image_finds_it(
+    variables: list[str], login: tuple[str, str]
+) -> None:
+    project: Any = ScriptedProject([])
+    container = SurveyedContainer(details("db", Config={"Env": variables}), (), {})
+    assert asyncio.run(joining._environment_logins([container], project)) == [login]

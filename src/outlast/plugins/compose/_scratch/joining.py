@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import re
 import shutil
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from glob import escape
@@ -43,6 +43,14 @@ _LOG_DELAY_S: Final = 0.1
 """A last line may be stamped just after its container has ended. Docker waits this long before a restart."""
 _STACK_FRAME: Final = re.compile(r'(?m)^ +File ".*\n(?: {4}.*\n)*|^Traceback .*\n|^\s*\n')
 _HINT: Final = "check that docker compose up works with empty volumes; for a route out, add --allow-network"
+_LOGIN_HINT: Final = (
+    "Outlast needs a superuser that pg_hba.conf admits from the network's gateway; "
+    "state it with POSTGRES_USER and POSTGRES_PASSWORD on one service, for example in an override file"
+)
+_REJECTED: Final = re.compile(
+    r"authentication failed|pg_hba\.conf|no password supplied|not a superuser|role \S+ does not exist"
+)
+_LOGIN_FILE: Final = re.compile(r"(\w*(?:USER|USERNAME|PASS|PASSWORD))_FILE")
 _PASSWORD: Final = re.compile(r"(\w*?)PASS(?:WORD)?(_SUPERUSER)?")
 _IDENTITY: Final = f"SELECT ({SYSTEM_ID}), ({IS_STANDBY}) WHERE current_setting('is_superuser')::bool"
 
@@ -53,13 +61,13 @@ Login = tuple[str, str]
 class NotJoinedError(ClusterError):
     """The cluster is not complete. culprit: the container whose log should explain that."""
 
-    def __init__(self, message: str, culprit: SurveyedContainer) -> None:
-        super().__init__(message)
+    def __init__(self, message: str, culprit: SurveyedContainer, hint: str = _HINT) -> None:
+        super().__init__(message, hint=hint)
         self.culprit = culprit
 
     async def with_log(self, control: ProjectControl) -> ClusterError:
         """Return the error to report."""
-        secrets = [password for _, password in _environment_logins([self.culprit]) if password]
+        secrets = [password for _, password in await _environment_logins([self.culprit], control) if password]
         log = b""
         with contextlib.suppress(HostError):  # its logging driver keeps none
             log = await control.docker(self.culprit.name, "logs", tail="all", until=self._log_end())
@@ -70,7 +78,7 @@ class NotJoinedError(ClusterError):
             if lines
             else "Its log is empty."
         )
-        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=_HINT)
+        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=self.hint)
 
     def _log_end(self) -> float | None:
         """Return when a crashing container last ended. What it has logged since then lacks the reason."""
@@ -163,7 +171,10 @@ def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping
     """Raise NotJoinedError while a container is still to start a program."""
     members = [container for container in containers if container.programs]
     if all(container.state == "done" for container in containers):
-        raise UnavailableError("no container of the project keeps running")
+        raise UnavailableError(
+            "no container of the project keeps running",
+            hint="select the cluster's profiles with COMPOSE_PROFILES, or pass its file with another --compose",
+        )
     for container in sorted(containers, key=_suspicion):
         programs, wanted = container.programs, list(expected.get(container.host, ()))
         if programs:
@@ -196,7 +207,10 @@ def _require_support(member: SurveyedContainer) -> None:
             hint="run outlast assess on the Compose file without --compose, to test a translation",
         )
     if member.details["HostConfig"]["NetworkMode"].startswith(("container:", "none")):
-        raise UnavailableError(f"{member.host} has no address of its own, so it cannot fail on its own")
+        raise UnavailableError(
+            f"{member.host} has no address of its own, so it cannot fail on its own",
+            hint="remove its network_mode in an override file",
+        )
     if any(endpoint["GlobalIPv6Address"] for endpoint in member.networks.values()):
         raise UnavailableError(
             f"{member.host} has an IPv6 address, and Outlast can cut only IPv4 between containers",
@@ -211,7 +225,11 @@ async def _joined(
     members = [container for container in containers if container.programs]
     await write_hosts(control, members, top)
     stack = with_units(read_directory(str(top)))
-    stated = [*logins(stack).values(), *_environment_logins(containers), *pooler_passwords(stack).items()]
+    stated = [
+        *logins(stack).values(),
+        *await _environment_logins(containers, control),
+        *pooler_passwords(stack).items(),
+    ]
     known = list(dict.fromkeys(sorted(stated, key=lambda login: not login[1])))
     groups: dict[str, list[tuple[bool, SurveyedContainer, int, Login]]] = {}
     for server in (member for member in members if "postgres" in member.programs):
@@ -221,8 +239,9 @@ async def _joined(
                 f"host={server.address} port={port}", known, _IDENTITY
             )
         except ClusterError as error:
+            message = f"cannot log in to {server.host} as a superuser: {error.message}"
             raise NotJoinedError(
-                f"cannot log in to {server.host} as a superuser: {error.message}", server
+                message, server, _LOGIN_HINT if _REJECTED.search(message) else _HINT
             ) from None
         groups.setdefault(system_id, []).append((is_standby, server, port, login))
     largest = max(groups.values(), key=len)
@@ -235,7 +254,10 @@ async def _joined(
         )
     strangers = [member for member in members if "postgres" in member.programs and member.host not in ports]
     if managed := [server for server in strangers if "patroni" in server.programs]:
-        raise UnavailableError(f"{primary.host} and {managed[0].host} belong to different clusters")
+        raise UnavailableError(
+            f"{primary.host} and {managed[0].host} belong to different clusters",
+            hint="assess one at a time: give the other's services `profiles: [unused]` in an override file",
+        )
     members = [member for member in members if member not in strangers or len(member.programs) > 1]
     members.sort(key=lambda member: (member is not primary, member.host not in ports))
     others = [container for container in containers if container not in members]
@@ -255,13 +277,27 @@ async def _port(server: SurveyedContainer, control: ProjectControl) -> int:
     return int(lines[3])
 
 
-def _environment_logins(containers: Sequence[SurveyedContainer]) -> Iterator[Login]:
-    """Yield each password in the containers' variables, with the user that a variable of the same prefix names."""
-    for variables in (container.environment for container in containers):
+async def _environment_logins(
+    containers: Sequence[SurveyedContainer], control: ProjectControl
+) -> list[Login]:
+    """Return each password in the containers' variables, with the user that a variable of the same prefix names.
+
+    As in the official images, ``NAME_FILE`` may stand for ``NAME``, and ``POSTGRES_USER`` needs no password.
+    """
+    found = []
+    for container in containers:
+        variables = container.environment
+        for name, path in container.environment.items():
+            if match := _LOGIN_FILE.fullmatch(name):
+                for text in (await control.read(container.name, escape(path))).values():
+                    variables.setdefault(match[1], text.rstrip("\n"))
+        if "POSTGRES_USER" in variables:
+            variables.setdefault("POSTGRES_PASSWORD", "")
         for name, password in variables.items():
             if match := _PASSWORD.fullmatch(name):
                 users = (variables.get(f"{match[1]}{word}{match[2] or ''}") for word in ("USER", "USERNAME"))
-                yield next(filter(None, users), "postgres"), password
+                found.append((next(filter(None, users), "postgres"), password))
+    return found
 
 
 async def log_in(dsn: str, known: Sequence[Login], query: str) -> tuple[Login, tuple[Any, ...]]:
