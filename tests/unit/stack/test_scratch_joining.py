@@ -124,3 +124,13 @@ def test_a_login_is_found_as_the_official_image_finds_it(
     project: Any = ScriptedProject([])
     container = SurveyedContainer(details("db", Config={"Env": variables}), (), {})
     assert asyncio.run(joining._environment_logins([container], project)) == [login]
+
+
+def test_a_proxy_that_starts_before_its_servers_is_pointed_to_depends_on() -> None:
+    class ProxyLog:
+        async def docker(self, *_arguments: object, **_options: object) -> bytes:
+            return b"[ALERT] 'server postgres/db2' : could not resolve address 'db2'.\n"
+
+    control: Any = ProxyLog()
+    error = joining.NotJoinedError("it has ended", SurveyedContainer(details("haproxy", "exited", 1), (), {}))
+    assert "depends_on" in str(asyncio.run(error.with_log(control)).hint)

@@ -43,6 +43,8 @@ _LOG_DELAY_S: Final = 0.1
 """A last line may be stamped just after its container has ended. Docker waits this long before a restart."""
 _STACK_FRAME: Final = re.compile(r'(?m)^ +File ".*\n(?: {4}.*\n)*|^Traceback .*\n|^\s*\n')
 _HINT: Final = "check that docker compose up works with empty volumes; for a route out, add --allow-network"
+_UNRESOLVED: Final = re.compile(r"could not resolve address|host not found in upstream")
+_ORDER_HINT: Final = "if that name is another service, it had not started yet; list it under depends_on"
 _LOGIN_HINT: Final = (
     "Outlast needs a superuser that pg_hba.conf admits from the network's gateway; "
     "state it with POSTGRES_USER and POSTGRES_PASSWORD on one service, for example in an override file"
@@ -78,7 +80,8 @@ class NotJoinedError(ClusterError):
             if lines
             else "Its log is empty."
         )
-        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=self.hint)
+        hint = _ORDER_HINT if self.culprit.has_ended and _UNRESOLVED.search(quoted) else self.hint
+        return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=hint)
 
     def _log_end(self) -> float | None:
         """Return when a crashing container last ended. What it has logged since then lacks the reason."""
@@ -142,7 +145,7 @@ async def wait_until_joined(
             last = None
             if error.message not in reported:
                 reported.add(error.message)
-                progress(f"waiting: {error.message}")
+                progress(f"waiting: {error.message} (see docker logs {culprit.name})")
         else:
             if last != found.programs:
                 is_doubtful = any(other.resembles(found.members) for other in found.others)

@@ -29,6 +29,8 @@ _WITH_LIFELINE: Final = '(cat "/dev/fd/$0"; kill -KILL 0) >/dev/null 2>&1 & exec
 containers after ``outlast down`` has looked for them."""
 _QUOTED_VARIABLES: Final = re.compile(r"""(?s)(failed to read [^\n]*?line \d+: [^"']*).*""")
 """Compose quotes the rest of a malformed file of variables."""
+_COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
+"""Without BuildKit, Docker colours a build's errors despite ``--ansi=never``."""
 _NOISE: Final = re.compile(
     r"\s*$|time=\S+ level=warning|\s*(Container|Network|Volume|Image) \S+ +(Creat|Start|Wait|Healthy|Buil)\w*\s*$"
 )
@@ -121,7 +123,7 @@ async def run_compose(
 
 
 def _last_lines(output: str) -> str:
-    lines = [line.rstrip()[:300] for line in output.splitlines() if not _NOISE.match(line)]
+    lines = [line.rstrip()[:300] for line in _COLOUR.sub("", output).splitlines() if not _NOISE.match(line)]
     return "\n".join(f"  {line}" for line in lines[-_QUOTED_LINES:])
 
 
