@@ -41,13 +41,13 @@ def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list(tmp_path: Path) 
     script = Path("start.sh").read_text()
 
     # Debian's Patroni 3.0 takes the leader key back when it wakes up, which no setting prevents.
-    done = assess("--rto", "60s", "--accept", "manager-hang,frozen-primary", "--json")
+    done = assess("--rto", "45s", "--accept", "manager-hang,frozen-primary", "--json")
 
     report = done.json
     assert (done.code, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.err
     names = {failure["name"] for failure in report["tested"]}
     assert names >= {"switchover", "primary-power-off", "primary-partition", "manager-kill", "rolling-reboot"}
-    assert failing(report["tested"]) == {"dcs-down"}
+    assert failing(report["tested"]) == {"dcs-down", "standby-link-cut"}
     assert {failure["name"] for failure in report["tested_with_fix"]} == names
     assert failing(report["tested_with_fix"]) == set()
     assert report["recommendation"]["verified"], report["recommendation"]["result"]
