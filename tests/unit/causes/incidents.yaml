@@ -306,6 +306,24 @@ primary-loses-power:
     - [28.78, 28.78, "pg-node-2", "postgresql", "[5] LOG:  parameter \"synchronous_standby_names\" changed to \"\"pg-node-3\"\""]
     - [29.77, 29.77, "pg-node-1", "postgresql", "[44] LOG:  started streaming WAL from primary at 0/1000000 on timeline 1"]
 
+primary-loses-power-and-patroni-logs-only-warnings:
+  system: patroni
+  settings: {"sync": "off"}
+  kinds: {}
+  end_s: 70.1
+  finding: ["outage", "47.2 s of downtime after host_power_off on db3", {"from_s": 10.4, "until_s": 57.6}]
+  cause: leader-key-ttl
+  faults:
+    - [10.4, 58.3, "host_power_off", "db3", {}]
+  probes:
+    db1: [[0.0, "standby", 6], [70.0, "standby", 7]]
+    db2: [[0.0, "standby", 6], [53.4, "primary", 7], [70.0, "primary", 7]]
+    db3: [[0.0, "primary", 6], [11.0, "", 0], [67.1, "standby", 7], [70.0, "standby", 7]]
+  lines:
+    - [15.4, 15.4, "db2", "etcd", "INFO: 68c500ac94ff2793 became leader at term 5"]
+    - [52.6, 52.6, "db2", "postgresql", "[5477-13]  LOG:  received promote request"]
+    - [52.8, 52.8, "db2", "patroni", "WARNING: Request failed to db3: GET https://db3:8008/patroni"]
+
 postgres-killed:
   system: patroni
   settings: {"sync": "on", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}

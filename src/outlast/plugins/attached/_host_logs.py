@@ -109,6 +109,9 @@ class HostLogs:
                 )
 
         await asyncio.gather(*map(copy, self._hosts))
+        patroni = [path.read_bytes() for path in self._folder.glob("*/patroni.log")]
+        if patroni and not any(b"INFO: " in text for text in patroni):
+            notes.append("Patroni logged no INFO line, so a cause may be missed; set its log.level to INFO")
         boots = sorted(
             (at_ns, host) for (host, _boot), at_ns in self._machines.reboots.items() if at_ns > since_ns
         )

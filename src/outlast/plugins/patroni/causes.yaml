@@ -724,6 +724,31 @@ rules:
     fallback: true
     timer: patroni.ttl
 
+  # With log.level WARNING, only PostgreSQL logs the promotion. These faults leave no chance to release the key.
+  - &quiet-ttl
+    id: leader-key-ttl
+    explains: [outage]
+    facts: [new-primary]
+    cause: >-
+      The standbys had to wait for the leader key of {node} to expire. etcd elected a new leader meanwhile, which renewed
+      every lease for a whole ttl; {outcome}.
+    when:
+      - &promote-request {log: postgresql, node: other, at: second-half, match: 'received promote request'}
+      - &cut-off {log: fault, node: subject, match: '^(host_power_off|host_frozen|net_partition)'}
+      - *unreachable
+      - {log: etcd, node: other, at: first-quarter, match: 'became leader at term'}
+    unless:
+      - {log: patroni, match: 'INFO: '}
+      - {log: patroni, node: other, at: second-half, match: 'Error communicating with DCS'}
+      - {log: fault, node: other, match: '.'}
+    remedy: *ttl
+    fallback: true
+    timer: patroni.ttl
+
+  - <<: *quiet-ttl
+    cause: The standbys had to wait for the leader key of {node} to expire; {outcome}.
+    when: [*promote-request, *cut-off, *unreachable]
+
   - id: leader-key-expired
     explains: [failover]
     facts: [new-primary]
