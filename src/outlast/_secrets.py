@@ -58,7 +58,7 @@ _SECRET_SHAPE: Final = re.compile(
     re.VERBOSE,
 )
 _OTHER_KEY: Final = re.compile(r"(?:ssl|tls|partition|primary|shard|sort)\w*key$", re.IGNORECASE)
-_LOGGED_SECRET: Final = re.compile(r"://|(?i:password[= ]|secret\w*=|token=)")
+_LOGGED_SECRET: Final = re.compile(r"://|(?i:password[=: ]|secret\w*=|token=)")
 
 
 def redacted(text: str, secrets: Iterable[str] = ()) -> str:

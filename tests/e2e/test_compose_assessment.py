@@ -37,7 +37,7 @@ def apply_patch(printed: str) -> None:
     subprocess.run(shlex.split(command[command.index("git apply") :]), check=True)
 
 
-def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list(tmp_path: Path) -> None:
+def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list() -> None:
     script = Path("start.sh").read_text()
 
     # Debian's Patroni 3.0 takes the leader key back when it wakes up, which no setting prevents.
@@ -54,12 +54,11 @@ def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list(tmp_path: Path) 
     assert Path("start.sh").read_text() == script
     apply_patch(outlast("report", Path(report["store"]).name).out)
     assert "    failsafe_mode: true\n" in Path("start.sh").read_text()
-    stored = [path.read_bytes() for path in (tmp_path / "state").rglob("*") if path.is_file()]
-    assert any(b"replicator" in content for content in stored)  # the entrypoint prints its file
-    assert not any(b"canary-" in content for content in [*stored, (done.out + done.err).encode()])
 
 
-def test_a_proxy_that_stays_down_gets_a_restart_policy(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proxy_that_stays_down_gets_a_restart_policy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("COMPOSE_PROFILES", "proxy")
 
     before = assess("--only", "haproxy-kill")
@@ -71,6 +70,9 @@ def test_a_proxy_that_stays_down_gets_a_restart_policy(monkeypatch: pytest.Monke
     apply_patch(before.out)
     after = assess("--only", "haproxy-kill", "--json").json
     assert (after["selected_verdict"], failing(after["tested"])) == ("pass", set())
+    stored = [path.read_bytes() for path in (tmp_path / "state").rglob("*") if path.is_file()]
+    assert any(b"username: replicator" in content for content in stored)  # the entrypoint prints its file
+    assert not any(b"canary-" in content for content in [*stored, (before.out + before.err).encode()])
 
 
 def test_a_cluster_that_does_not_come_up_quotes_the_container_at_fault(

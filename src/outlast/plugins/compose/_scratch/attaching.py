@@ -119,7 +119,8 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     """
     folder, facts, superuser = lab_folder(name), facts_of(spec), found.logins[0]
     clients, (user, password), database = await _client_login(found, spec)
-    passwords = {superuser[0]: superuser[1], user: password}
+    others = {role: word for role, word in reversed(found.logins) if word}  # so that logs hide them too
+    passwords = others | {superuser[0]: superuser[1], user: password}
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
     record = {
