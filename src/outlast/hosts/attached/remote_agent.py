@@ -167,6 +167,17 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
     return found
 
 
+def titles(directory: str) -> list[tuple[int, int, str]]:
+    """Return the pid, parent and title of each child of a PostgreSQL server, unless it is suspended."""
+    found = []
+    for pid, state, parent in processes(directory):
+        with contextlib.suppress(OSError):
+            title = _words(pid, "cmdline")[0].strip()
+            if state not in "Tt" and title.startswith("postgres: "):
+                found.append((pid, parent, title))
+    return found
+
+
 def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, str, int]]:
     """Return the processes of every instance of ``program`` that manages the server in a data directory.
 
@@ -490,7 +501,7 @@ def serve(silence_s: float, folders: list[str]) -> None:
     changes: dict[str, Any] = {"do": journal.do, "undo": journal.undo, "recover": journal.recover}
     probes: tuple[Any, ...] = (
         *(processes, data_directory, knock, capabilities, machine, run, output_of, time.time),
-        *(running_units, listening_ports, log_sources, read_log),
+        *(running_units, listening_ports, log_sources, read_log, titles),
     )
     looks = {probe.__name__: probe for probe in probes}
     in_order, at_once = ThreadPoolExecutor(1), ThreadPoolExecutor(16)

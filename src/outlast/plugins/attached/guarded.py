@@ -17,11 +17,12 @@ from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
-from outlast.hosts.base import Host, Lab
+from outlast.hosts.base import Host, Lab, ProcessInfo
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast.plugins.attached.platforms import PLATFORMS
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
+from outlast.plugins.postgres.servers import process_watch
 from outlast.plugins.postgres.servers.dsn import per_host
 from outlast.systems.base import ClusterView
 from outlast.systems.wait import wait_for
@@ -64,6 +65,14 @@ class AttachedCluster(AttachedServers):
 
         missing = await HostUnits(self.attached, self.machines).absent()
         return replace(view, ready=not missing, missing=missing)
+
+    async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
+        """Return the processes of a node's server, if there is shell access."""
+        return await self.machines.server_processes(node)
+
+    def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
+        """Return what those processes wait for."""
+        return process_watch.waits(processes)
 
     async def entry_host(self) -> str | None:
         """Return the host that has the address to which clients connect first, or None if none has it."""

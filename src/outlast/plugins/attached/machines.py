@@ -23,6 +23,7 @@ from outlast.history.history import Said
 from outlast.hosts.attached import remote_agent
 from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, DOCKER, CarriedAgent, MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel
+from outlast.hosts.base import ProcessInfo
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
 from outlast.plugins.postgres.servers.remote_probe import is_local, one_line
@@ -228,6 +229,14 @@ class Machines:
     async def state(self, name: str) -> MachineState:
         """Ask a machine for its state now. Raises HostError."""
         return MachineState(**await (await self.agent(name)).ask("machine"))
+
+    async def server_processes(self, node: str) -> list[ProcessInfo]:
+        """Return the children of a node's server, or [] if it has no agent at the moment. Raises HostError."""
+        agent, facts = self._agents.get(node), self._facts.get(node)
+        if agent is None or facts is None or not agent.is_connected:
+            return []
+        running = await agent.ask("titles", directory=facts.data_directory)
+        return [ProcessInfo(pid, parent, "postgres", "S", title) for pid, parent, title in running]
 
     async def holder_of(self, place: str) -> str | None:
         """Return the machine that has an IPv4 address now. A frozen one still has it, so the others come first.

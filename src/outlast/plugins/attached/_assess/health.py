@@ -52,7 +52,10 @@ async def healthy_primary(
     try:
         await wait_for(unmet, unscaled(timeout_s), "a healthy cluster")
     except ClusterError as error:
-        states = ", ".join(f"{node.name} is {node.state}" for node in view.nodes)
+        states = ", ".join(
+            f"{node.name} is the primary" if node.name == view.primary else f"{node.name} is {node.state}"
+            for node in view.nodes
+        )
         raise PlaceUnusableError(
             f"{cluster.lab.name} is not healthy: {trouble} ({states})", hint=_repair(cluster, view)
         ) from error
@@ -129,5 +132,9 @@ def _repair(cluster: AttachedCluster, view: ClusterView) -> str:
         )
         steps.append(
             f"if {node.name} cannot follow {view.primary}, rebuild it with {how}, which erases its data"
+        )
+    if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):
+        steps.append(
+            "if patronictl list shows a synchronous standby all the same, restart Patroni on that standby"
         )
     return "; ".join([*steps, f"run outlast doctor --lab {attached.name} to find the cause"])

@@ -23,7 +23,6 @@ from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import SCHEMA_NOTE, session
 from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.servers import process_watch
 from outlast.plugins.postgres.servers.remote_probe import ServerSighting
 from outlast.systems import credentials
 from outlast.systems.base import ClusterView, Role
@@ -91,10 +90,6 @@ class ScratchCluster(AttachedCluster):
             for process in await self.containers.processes(node, "postgres")
             if process.argv[0].startswith("postgres: ")
         ]
-
-    def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
-        """Return what those processes wait for."""
-        return process_watch.waits(processes)
 
     async def entry_host(self) -> str | None:
         """Return the host that has the address to which clients connect first."""

@@ -24,7 +24,9 @@ _LOGICAL_SLOTS: Final = (
 )
 _SYNC_ADVICE: Final = (
     "Give every node that may be promoted the same synchronous_commit, and standbys that may become synchronous. "
-    "Unless the manager sets synchronous_standby_names, each node's value must name the other nodes."
+    "Unless the manager sets synchronous_standby_names, each node's value must name the other nodes. "
+    "Patroni 3.0.2 can empty that setting when it is restarted on the primary: restart Patroni on the standby that it "
+    "lists as synchronous, and upgrade."
 )
 _SLOT_ADVICE: Final = (
     "PostgreSQL does not copy a logical slot to the standbys by default. List it under slots in Patroni's dynamic "
