@@ -66,8 +66,11 @@ def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str
     return is_service or drill.name == f"{names.get(host, host)}-power-off"
 
 
-def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, float]:
-    """Return a key that sorts the gentlest failures first. Those that can bring a split brain come last."""
+def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float]:
+    """Return a key that sorts the gentlest failures first.
+
+    Those that can bring a split brain come late. Reboots come last, because Outlast cannot bring a host back.
+    """
     drill = failure.drill
     faults = [entry for entry in drill.timeline if entry.fault]
     is_pinned = any(load.clients.pinned for load in drill.workloads())
@@ -76,4 +79,5 @@ def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, float]:
     may_fail_over = may_fail_over and not failure.tolerated
     hits_service = any(entry.params.get("process", MANAGER) != MANAGER for entry in faults)
     loses_primary = may_fail_over and is_loss and not hits_service
-    return loses_primary and is_pinned, loses_primary, may_fail_over, is_loss, drill.duration_s
+    reboots = any(entry.fault == "host_shutdown" for entry in faults)
+    return reboots, loses_primary and is_pinned, loses_primary, may_fail_over, is_loss, drill.duration_s

@@ -16,7 +16,6 @@ from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, ConfigError
 from outlast.files import write_atomic
 from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.client_path import entry_addresses
 from outlast.plugins._stack.entry import listeners_of
 from outlast.plugins._stack.reader import describe, stack_of
@@ -124,8 +123,7 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
     record = {
-        **{key: facts[key] for key in ("manager", "dcs_ports", "failback_s")},
-        "settings": {**facts["settings"], **_patroni_version(spec)},
+        **{key: facts[key] for key in ("manager", "dcs_ports", "failback_s", "settings")},
         "project": name,
         "agent": str(agent),
         "sync": spec.sync,
@@ -150,12 +148,6 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
         outage_s=facts["outage_s"],
     )
     await attach(attached, ["load"])
-
-
-def _patroni_version(spec: ClusterSpec) -> dict[str, str]:
-    """Return the setting by which the causes recognise a release's bugs, if all nodes run the same one."""
-    version, *others = {local.version for local in Deployment(stack_of(spec)).patroni.configs} or {""}
-    return {"version.Patroni": version} if version and not others else {}
 
 
 def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec) -> ClusterContainer:
