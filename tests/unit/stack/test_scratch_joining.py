@@ -134,3 +134,10 @@ def test_a_proxy_that_starts_before_its_servers_is_pointed_to_depends_on() -> No
     control: Any = ProxyLog()
     error = joining.NotJoinedError("it has ended", SurveyedContainer(details("haproxy", "exited", 1), (), {}))
     assert "depends_on" in str(asyncio.run(error.with_log(control)).hint)
+
+
+def test_a_node_in_several_networks_is_dialled_where_its_server_listens() -> None:
+    networks = {"etcd": {"IPAddress": "10.0.0.2"}, "pg": {"IPAddress": "10.1.0.2"}}
+    own = details("db", NetworkSettings={"Networks": networks})
+    assert SurveyedContainer(own, (), {}, listen_address="10.1.0.2").address == "10.1.0.2"
+    assert SurveyedContainer(own, (), {}, listen_address="0.0.0.0").address == "10.0.0.2"

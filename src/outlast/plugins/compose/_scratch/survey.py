@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from glob import escape
 from operator import methodcaller
 from pathlib import PurePosixPath
 from typing import Any, Final
@@ -31,12 +32,14 @@ class SurveyedContainer:
         layers: Those of its image. Images that were built from one Dockerfile share them.
         programs: The main process of each program of a cluster that it runs.
         is_node: Whether its command is a cluster manager, or it has been seen to run one.
+        listen_address: The first one of its PostgreSQL, or "".
     """
 
     details: Any = field(repr=False)
     layers: tuple[str, ...]
     programs: dict[str, ContainerProcess]
     is_node: bool = False
+    listen_address: str = ""
 
     @property
     def name(self) -> str:
@@ -54,9 +57,12 @@ class SurveyedContainer:
 
     @property
     def networks(self) -> dict[str, Any]:
-        """Its endpoint in each network in which it has an address."""
-        endpoints = self.details["NetworkSettings"]["Networks"]
-        return {name: endpoint for name, endpoint in sorted(endpoints.items()) if endpoint["IPAddress"]}
+        """Its endpoint in each network in which it has an address. The one in which PostgreSQL listens is first."""
+        endpoints = sorted(
+            self.details["NetworkSettings"]["Networks"].items(),
+            key=lambda item: (item[1]["IPAddress"] != self.listen_address, item[0]),
+        )
+        return {name: endpoint for name, endpoint in endpoints if endpoint["IPAddress"]}
 
     @property
     def address(self) -> str:
@@ -133,8 +139,19 @@ async def survey(
         image = await control.docker(details["Image"], "inspect_image")
         programs = main_processes(await control.processes(listed["Id"]))
         is_node = listed["Id"] in nodes or _runs_manager(details, programs)
-        found.append(SurveyedContainer(details, tuple(image["RootFS"]["Layers"]), programs, is_node))
+        listens = (
+            await _listen_address(control, listed["Id"], programs["postgres"])
+            if "postgres" in programs
+            else ""
+        )
+        found.append(SurveyedContainer(details, tuple(image["RootFS"]["Layers"]), programs, is_node, listens))
     return sorted(found, key=lambda container: container.host)
+
+
+async def _listen_address(control: ProjectControl, name: str, server: ContainerProcess) -> str:
+    """Return the sixth line of a server's postmaster.pid."""
+    files = await control.read(name, f"{escape(server.directory)}/postmaster.pid")
+    return "".join("".join(files.values()).splitlines()[5:6]).strip()
 
 
 def _runs_manager(details: Any, programs: Mapping[str, ContainerProcess]) -> bool:
