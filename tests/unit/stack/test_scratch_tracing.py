@@ -6,7 +6,9 @@ from pathlib import Path
 
 from outlast.plugins.compose._scratch.tracing import ProjectSources
 
-RENDERED = "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 30\n    loop_wait: 10\n"
+RENDERED = (
+    "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 30\n    loop_wait: 10\n    retry_timeout: 9\n"
+)
 SCRIPT = """\
 cat > /tmp/node.yml <<END
   scope: shop
@@ -15,9 +17,10 @@ cat > /tmp/node.yml <<END
     dcs:
       ttl: $SHOP_TTL
       loop_wait: 10
+      retry_timeout: ${PATIENCE}
 END
 """
-COMPOSE = "services:\n  db1:\n    environment: {SHOP_TTL: 30, OTHER: 30}\n"
+COMPOSE = "services:\n  db1:\n    environment: {SHOP_TTL: 30, OTHER: 30, PATIENCE: 9}\n"
 
 
 def traced(folder: Path, changed: str, variables: dict[str, str]) -> dict[str, str] | None:
@@ -45,6 +48,11 @@ def test_a_new_line_may_follow_one_that_holds_a_variable(tmp_path: Path) -> None
 def test_a_value_from_a_variable_is_changed_in_the_compose_file(tmp_path: Path) -> None:
     edited = traced(tmp_path, RENDERED.replace("ttl: 30", "ttl: 20"), {"SHOP_TTL": "30", "OTHER": "30"})
     assert edited == {"compose.yml": COMPOSE.replace("SHOP_TTL: 30", "SHOP_TTL: 20")}
+
+
+def test_a_variable_of_any_name_is_found_through_the_template(tmp_path: Path) -> None:
+    edited = traced(tmp_path, RENDERED.replace("retry_timeout: 9", "retry_timeout: 5"), {"PATIENCE": "9"})
+    assert edited == {"compose.yml": COMPOSE.replace("PATIENCE: 9", "PATIENCE: 5")}
 
 
 def test_a_value_without_a_source_is_not_traced(tmp_path: Path) -> None:

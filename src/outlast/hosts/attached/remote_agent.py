@@ -284,14 +284,17 @@ def machine() -> dict[str, Any]:
     identity, uptime_s = socket.gethostname().encode(), time.clock_gettime(time.CLOCK_BOOTTIME)
     with contextlib.suppress(OSError):
         identity += Path("/etc/machine-id").read_bytes()
-    with contextlib.suppress(OSError):  # a container's init is younger than its kernel
-        uptime_s -= int(_words(1, "stat")[0].rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
+    init_ticks = 0
+    with contextlib.suppress(
+        OSError
+    ):  # a container's init is younger than its kernel, and may share its boot ID
+        init_ticks = int(_words(1, "stat")[0].rpartition(")")[2].split()[19])
     routes = (line.split() for line in Path("/proc/net/route").read_text().splitlines()[1:])
     gateways = {socket.inet_ntoa(struct.pack("=I", int(route[2], 16))) for route in routes}
     return {
         "identity": hashlib.sha256(identity).hexdigest()[:16],  # machine-id(5) asks not to expose the ID
-        "boot": _boot_id(),
-        "uptime_s": uptime_s,
+        "boot": f"{_boot_id()}-{init_ticks}",
+        "uptime_s": uptime_s - init_ticks / os.sysconf("SC_CLK_TCK"),
         "addresses": re.findall(r"([\d.]+)\s+/32 host LOCAL", Path("/proc/net/fib_trie").read_text()),
         "gateways": sorted(gateways - {"0.0.0.0"}),
         "sessions": _ssh_sessions(),

@@ -5,11 +5,14 @@ from __future__ import annotations
 import asyncio
 import base64
 from collections.abc import Collection, Sequence
+from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached.remote_agent import Step
 from outlast.plugins.attached.machines import Machines
 from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedSpec
+
+_BOOT_TARGET: Final = "multi-user.target"
 
 
 class HostUnits:
@@ -43,7 +46,9 @@ class HostUnits:
 
     async def show(self, host: str, properties: str, units: Collection[str]) -> list[str]:
         """Return the words in the values of some properties of units."""
-        return (await self.output(host, "systemctl", "show", "--value", "-p", properties, *units)).split()
+        return (
+            await self.output(host, "systemctl", "show", "--value", "-p", properties, "--", *units)
+        ).split()
 
     async def running(self, host: str) -> set[str]:
         """Return all of a host's services that have a process."""
@@ -62,11 +67,26 @@ class HostUnits:
 
     async def not_at_boot(self, host: str, units: Sequence[str]) -> list[str]:
         """Return the units that a boot does not start. One that is not enabled may still be wanted by another."""
-        argv = ("systemctl", "list-dependencies", "--reverse", "--all", "--plain", "--full")
-        trees = await asyncio.gather(*(self.output(host, *argv, unit) for unit in units))
-        return [
-            unit for unit, tree in zip(units, trees, strict=True) if "multi-user.target" not in tree.split()
-        ]
+        are_started = await asyncio.gather(*(self._starts_at_boot(host, unit) for unit in units))
+        return [unit for unit, is_started in zip(units, are_started, strict=True) if not is_started]
+
+    async def _starts_at_boot(self, host: str, unit: str) -> bool:
+        """``systemctl list-dependencies`` would also follow PartOf, which starts nothing."""
+        found, added = set[str](), {unit}
+        while added and _BOOT_TARGET not in added:
+            found |= added
+            added = set(await self.show(host, "WantedBy,RequiredBy,BoundBy", sorted(added))) - found
+        return bool(added)
+
+    def start_steps(self, host: str, units: Sequence[str]) -> list[Step]:
+        """Return the steps that start units. As in a boot, repmgrd does not start before its server has."""
+        server = self.of(host).get("postgres")
+        if server not in units:
+            return self.steps("start", units)
+        timeout_s = self._attached.command_timeout_s
+        argv = ["sh", "-c", f'timeout {0.8 * timeout_s:g} systemctl start "$0" || :', server]
+        others = [unit for unit in units if unit != server]
+        return [{"run": argv, "timeout_s": timeout_s}, *self.steps("restart", others)]
 
     async def expected_after_boot(self, host: str) -> list[str]:
         """Return the running units that must come back after a boot. PostgreSQL has health checks of its own.

@@ -174,7 +174,7 @@ def early_end(assessment: Assessment) -> str:
         )
         reasons.append(f"{lead}: {assessment.stopped}")
     elif assessment.in_place and assessment.ended != "complete":
-        reasons.append("The cluster is healthy. Add --resume to go on.")
+        reasons.append("Check the cluster with outlast status, and add --resume to go on.")
     return " ".join(filter(None, reasons))
 
 

@@ -87,7 +87,7 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
-    if steps_of(changes) and not assessment.in_place:  # its "Next" says that
+    if steps_of(changes) and not assessment.place:  # in place, "Next" says that
         out.field(
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
         )
@@ -95,6 +95,10 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     if command := apply_command(assessment):
         out.line((command, ""))
     _diffs(out, changes, verbose=False)
+    if (
+        assessment.place and not assessment.in_place
+    ):  # a copy's steps are short, and may hold a part of the fix
+        _steps(out, changes)
 
 
 def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:

@@ -25,7 +25,10 @@ from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import scaled, unscaled
 
 HEALTH_TIMEOUT_S: Final = 120.0
-_INACTIVE: Final = 'for unit; do systemctl is-active --quiet "$unit" || record inactive "$unit"; done'
+_INACTIVE: Final = """
+for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || record inactive "$unit"; done
+"""
+"""An init script's unit stays active after its program has exited."""
 
 
 async def healthy_primary(
@@ -36,7 +39,8 @@ async def healthy_primary(
     Raises:
         PlaceUnusableError: A fault remains, or the cluster does not become healthy.
     """
-    await _remove_leftovers(cluster)
+    if journal.entries(cluster.lab):
+        await _remove_leftovers(cluster)
     view, trouble = await cluster.view(), ""
 
     async def unmet() -> str:
@@ -59,13 +63,13 @@ async def healthy_primary(
         raise PlaceUnusableError(
             f"{cluster.lab.name} is not healthy: {trouble} ({states})", hint=_repair(cluster, view)
         ) from error
+    if (cluster.lab.folder / SCHEMA_NOTE).exists():  # only now, because dropping it waits for one primary
+        await _remove_leftovers(cluster)
     assert view.primary is not None
     return view.primary
 
 
 async def _remove_leftovers(cluster: AttachedCluster) -> None:
-    if not journal.entries(cluster.lab) and not (cluster.lab.folder / SCHEMA_NOTE).exists():
-        return
     try:
         async with cluster.reserve(faults=True):
             problems = cluster.unreachable_machines()
@@ -110,7 +114,7 @@ async def _stopped_units(attached: AttachedSpec) -> str:
         except HostError as error:
             return [error.message]
         return [
-            f"{unit} is not active on {host.name} (systemctl start {unit})" for unit in records["inactive"]
+            f"{unit} is not running on {host.name} (systemctl restart {unit})" for unit in records["inactive"]
         ]
 
     hosts = (host for host in attached.hosts if str(host.via).startswith(SSH))

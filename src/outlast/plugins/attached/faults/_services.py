@@ -94,7 +94,10 @@ class CleanReboot(SteppedFault):
         await self.machines.facts(target)
         if reason := self.machines.cannot_filter(target):
             raise HostError(reason)
-        return MachineAction(target, [self.command(["systemctl", "--no-block", "reboot"], target)])
+        action = MachineAction(target, [self.command(["systemctl", "--no-block", "reboot"], target)])
+        running = await self.units.with_dependents(target, self.units.of(target).values())
+        action.afterwards = await self._restoring(target, await self.units.not_at_boot(target, running))
+        return action
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Ask for the reboot. The shutdown may end the agent before it has replied."""
@@ -133,4 +136,5 @@ class CleanReboot(SteppedFault):
         for action in actions_of(injection):
             if action.key in self.machines.in_force:
                 await self.machines.await_answer(action.machine, after_boot=action.boot)
+                await self._restore_at_exit(action.machine, action.afterwards)
         await super().heal(cluster, injection)

@@ -168,11 +168,8 @@ class CarriedSignal(SteppedFault):
         for address in () if suspended else host.virtual_addresses:
             action.steps.append(self.command(["ip", "address", "flush", "to", address], target))
         disabled = await self.units.not_at_boot(target, running)
-        action.undo += self.units.steps("start", [unit for unit in running if unit not in disabled])
-        # A server that is not enabled is left to an operator, because it may return as a second primary.
-        action.afterwards = self.units.steps(
-            "start", [unit for unit in disabled if unit != units.get("postgres")]
-        )
+        action.undo += self.units.start_steps(target, [unit for unit in running if unit not in disabled])
+        action.afterwards = await self._restoring(target, disabled)
         if own and self._node_unit(target) not in running:
             action.undo.append(self._start_step(target) | {"unless": next(iter(own.values()))})
 

@@ -124,6 +124,23 @@ class SteppedFault(Fault):
         words = [word.replace("{node}", node).replace("{host}", host) for word in argv]
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
 
+    async def _restoring(self, host: str, disabled: Sequence[str]) -> list[Step]:
+        """Return the steps that start, after the run, the units that a boot does not.
+
+        A primary's server is left to an operator, because it could return as a second primary.
+        """
+        units = self.units.of(host)
+        if (server := units.get("postgres")) not in disabled:
+            return self.units.steps("start", disabled)
+        if await self.cluster.primary() in (None, host):
+            return self.units.steps(
+                "start", [unit for unit in disabled if unit not in (server, units.get("repmgrd"))]
+            )
+        # repmgrd exits if its server is down.
+        return self.units.start_steps(
+            host, list(dict.fromkeys(filter(None, (*disabled, units.get("repmgrd")))))
+        )
+
     def reboot(self, injection: Injection) -> End | None:
         """Return the end of a fault whose machines are known to have rebooted since it was planned."""
         booted = [

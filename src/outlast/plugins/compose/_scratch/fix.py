@@ -21,6 +21,7 @@ from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
 from outlast.plugins._stack.unit_fixes import RESTART_POLICY
+from outlast.plugins.attached._containers.programs import patronictl_command
 from outlast.plugins.compose._scratch.running_files import UNITS
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
@@ -44,6 +45,7 @@ class ProjectFix:
         expected: The lines that those must bring into the containers' files, by ``HOST/PATH``.
         dynamic: The changes of Patroni's dynamic configuration.
         edits_live: Whether the patch lacks some of those, so that patronictl must make them.
+        patronictl: The command that runs it in a node's container.
         obstacle: Why no copy can be given this fix, or "". The report then prints its settings with this reason.
     """
 
@@ -52,6 +54,7 @@ class ProjectFix:
     expected: dict[str, list[str]] = field(default_factory=dict)
     dynamic: Mapping[tuple[str, ...], object] = field(default_factory=dict)
     edits_live: bool = False
+    patronictl: Sequence[str] = ("patronictl",)
     obstacle: str = ""
 
     def changes(self) -> tuple[ConfigChange, ...]:
@@ -59,14 +62,15 @@ class ProjectFix:
         steps = [_REDEPLOY] if self.diffs else []
         if self.dynamic:
             command = redacted_command(
-                ["patronictl", "edit-config", "--force", *edit_config_options(self.dynamic)]
+                [*self.patronictl, "edit-config", "--force", *edit_config_options(self.dynamic)]
             )
             reason = (
-                "This was not traced to your files"
+                "The patch lacks this setting, because it was not traced to your files. Add it to bootstrap.dcs. "
+                "A running cluster ignores bootstrap"
                 if self.edits_live
                 else "A running cluster ignores bootstrap"
             )
-            steps.append(f"{reason}, so run this in a node's container: {command}")
+            steps.append(f"{reason}, so run: {command}")
         return (*self.diffs, ConfigChange("", "", tuple(steps)))
 
     def lacking_in(self, top: Path) -> str:
@@ -86,6 +90,10 @@ def project_fix(
     containers, contents = {member.host: member for member in members}, patched(patch)
     old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
     fix, edits, restarted = ProjectFix(dynamic=changed_keys(old, new)), LineEdits(), set[str]()
+    if node := next((member for member in members if "patroni" in member.programs), None):
+        command = patronictl_command(node.programs["patroni"])
+        options = command[-2:] if command[-2:-1] == ["-c"] else []
+        fix.patronictl = ["docker", "compose", "exec", node.service, "patronictl", *options]
     for path, diff in patch.items():
         file, text = (
             str(Path(path).relative_to(top)),

@@ -54,7 +54,7 @@ class ProjectSources:
             for first, last, lines in parts:
                 own = self._in_source(source, old, range(first, last), lines) if source else {}
                 if not own and last - first == len(lines) == 1:
-                    own = self._in_variables(old[first], lines[0], variables)
+                    own = self._in_variables(old[first], lines[0], variables, source)
                 if not own:
                     return None
                 edits |= own
@@ -101,16 +101,23 @@ class ProjectSources:
             return {(source, end - 1, end): [anchor + ending, *new]}
         return {(source, end - len(replaced), end): new}
 
-    def _in_variables(self, old: str, new: str, variables: Mapping[str, str]) -> LineEdits:
-        """Change a variable that is named after a setting and has its value, in a Compose file or an env file."""
+    def _in_variables(
+        self, old: str, new: str, variables: Mapping[str, str], source: Path | None
+    ) -> LineEdits:
+        """Change a variable that has a setting's value, in a Compose file or an env file.
+
+        It must be named after the setting, or stand for its value in the source.
+        """
         before, after, edits = _SETTING.fullmatch(old), _SETTING.fullmatch(new), LineEdits()
         if not before or not after or before[1] != after[1]:
             return {}
         files = [path for path in self.lines if path in self.compose_files or path.name.endswith(".env")]
+        template = "".join(self.lines[source]) if source else ""
+        used = re.findall(rf"""(?m)^\s*{before[1]}\s*[:=]\s*["']?\$\{{?(\w+)""", template)
         names = [
             name
             for name, value in variables.items()
-            if value == before[2] and f"_{name}".endswith(f"_{before[1].upper()}")
+            if value == before[2] and (name in used or f"_{name}".endswith(f"_{before[1].upper()}"))
         ]
         for name, path in itertools.product(names, files):
             stated = re.compile(rf"""(\b{name}\s*(?::-|[:=])\s*["']?){re.escape(before[2])}\b""")
