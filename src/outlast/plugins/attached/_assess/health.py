@@ -129,14 +129,15 @@ def _repair(cluster: AttachedCluster, view: ClusterView) -> str:
             steps.append(f"on {node.name}, read journalctl -u {unit}")
         if view.primary in (None, node.name):
             continue
-        how = (
-            f"patronictl reinit {attached.scope} {node.name}"
-            if attached.manager == "patroni"
-            else "a base backup"
-        )
-        steps.append(
-            f"if {node.name} cannot follow {view.primary}, rebuild it with {how}, which erases its data"
-        )
+        if attached.manager == "patroni":
+            steps.append(
+                f"if {node.name} cannot follow {view.primary}, run patronictl reinit {attached.scope} {node.name}, "
+                "which erases its data"
+            )
+        else:
+            steps.append(
+                f"if {node.name} was a primary, do not just start it, but rejoin it as a standby of {view.primary}"
+            )
     if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):
         steps.append(
             "if patronictl list shows a synchronous standby all the same, restart Patroni on that standby"
