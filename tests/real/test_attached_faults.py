@@ -6,7 +6,7 @@ import pytest
 from judge.cluster import FIRST, STANDBYS
 from judge.command import lab_outcome
 from judge.failures import ANNOUNCE_AGAIN, FAILURES
-from judge.staging import Staging
+from judge.staging import NAME, Staging
 from judge.trial import run_trial
 
 TOLERANCE_S = 5
@@ -41,3 +41,16 @@ def test_a_host_that_its_watchdog_resets_is_a_result(production_of):
     assert (run["acked_lost"], run["two_writers_s"]) == (0, 0)
     assert run["verdict"] == ("pass" if run["outage_s"] <= 60 else "fail"), run["checks"]
     assert "db1 rebooted" in str(run["faults"])
+
+
+@pytest.mark.xdist_group("repmgr")
+def test_after_a_power_failure_a_standby_is_restored_and_a_replaced_primary_stays_down(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all")
+    only = ("--only", "standby-power-off,primary-power-off")
+    assessment = staging.run("assess", NAME, "--in-place", "--yes", "--rto", "45s", *only).json
+    assert len(assessment["tested"]) == 2
+    (primary,) = staging.cluster.primaries()
+    assert primary != FIRST
+    assert f"if {FIRST} was a primary, do not just start it" in assessment["stopped"]
+    assert [staging.site.error_of(host, "pgrep repmgrd") for host in STANDBYS] == ["", ""]
