@@ -77,7 +77,14 @@ def unused_files(*words):
 
 def test_every_option_is_for_the_review_or_listed_here():
     names = {option.opts[0] for option in assess.params if option.expose_value}
-    assert names - LAB_OPTIONS.keys() == {
+    of_places = {
+        "--in-place",
+        "--yes",
+        "--resume",
+        "--compose",
+        "--allow-network",
+    }  # test_in_place.py has these
+    assert names - LAB_OPTIONS.keys() - of_places == {
         "sources",
         "--review-only",
         "--ignore",

@@ -24,6 +24,8 @@ from outlast.systems.registry import system
         ("staging patroni.yml --in-place --yes", "only the name of one attached cluster"),
         ("staging --yes", "requires --in-place"),
         ("staging --resume", "requires --in-place"),
+        ("staging --allow-network", "requires --compose"),
+        ("--compose compose.yml --review-only", "cannot be combined with --review-only"),
         ("staging --in-place --review-only", "cannot be combined with --review-only"),
         *(
             (f"staging --in-place --yes {option}", f"{option.split()[0]}: cannot be combined with --in-place")

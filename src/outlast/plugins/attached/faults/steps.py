@@ -169,7 +169,7 @@ class SteppedFault(Fault):
                 raise HostError(
                     f"{action.machine}: the connection to the agent was lost, so the fault ended at an unknown time"
                 )
-        elif self.name == "host_power_off":
+        elif self.name == "host_power_off" and action.machine != HERE:
             await self._await_services(action)
         machines.in_force.discard(action.key)
 
