@@ -50,11 +50,14 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
     try:
         request.progress(f"starting a copy of the project as {project.name}")
         top = copy.folder / "containers"
-        found = await copy.start(top, {})
-        spec = deployed_spec(project, found, top, entry, request.ignore)
-        spec = replace(spec, accept_differences=request.accept_differences)
-        await copy.attach(found, spec)
-        await copy.first_primary(found)
+        try:
+            found = await copy.start(top, {})
+            spec = deployed_spec(project, found, top, entry, request.ignore)
+            spec = replace(spec, accept_differences=request.accept_differences)
+            await copy.attach(found, spec)
+            await copy.first_primary(found)
+        except ClusterError as error:  # not a verdict: the isolation of the copy may be the reason
+            raise PlaceUnusableError(error.message, hint=error.hint) from error
         request.progress(f"clients connect to {facts_of(spec)['entry']} (see --set {_ENTRY}...)")
         yield _ScratchPlace(copy, found, spec, sources, request)
     finally:
