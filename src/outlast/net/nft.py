@@ -135,11 +135,20 @@ def addresses_in(name: str, number_in_batch: int) -> list[Expression]:
 
 
 def address_is(address: str, *, source: bool) -> list[Expression]:
-    """Match packets with this IPv4 or IPv6 source or destination address."""
+    """Match packets with this IPv4 or IPv6 source or destination address, in a table of the family inet."""
+    family = _FAMILY_IPV6 if ":" in address else FAMILY_IPV4
+    return [_meta(_META_FAMILY), _compare(_EQUAL, bytes([family])), *header_has(address, source=source)]
+
+
+def header_has(address: str, *, source: bool) -> list[Expression]:
+    """Match a source or destination address, in a table that sees only its IP version.
+
+    In such a table, a test of the version would make nft 1.0.6 abort whenever it lists the machine's rules.
+    """
     packed = ipaddress.ip_address(address).packed
-    family, offset = (FAMILY_IPV4, 12) if len(packed) == 4 else (_FAMILY_IPV6, 8)
+    offset = 12 if len(packed) == 4 else 8
     field = _payload(_NETWORK_HEADER, offset if source else offset + len(packed), len(packed))
-    return [_meta(_META_FAMILY), _compare(_EQUAL, bytes([family])), field, _compare(_EQUAL, packed)]
+    return [field, _compare(_EQUAL, packed)]
 
 
 def arp_between(sender: str, target: str) -> list[Expression]:

@@ -243,8 +243,8 @@ def cut_table(
         cut = (pair for rule in rules if _is_plain_cut(rule) for pair in pairs(rule))
         peers = {pair[1 - end] for pair in cut if pair[end] == address}
         if peers and virtual is not None:
-            far_ends = [nft.address_is(peer, source=comes) for peer in sorted({*peers, *virtual})]
-            for matched in (*far_ends, nft.address_is(_VRRP_GROUP, source=False)):
+            far_ends = [nft.header_has(peer, source=comes) for peer in sorted({*peers, *virtual})]
+            for matched in (*far_ends, nft.header_has(_VRRP_GROUP, source=False)):
                 table.add(chain, [*nft.crosses_cable(comes=comes), *matched, *nft.drop()])
     return table.messages()
 
@@ -388,8 +388,11 @@ class _Table:
         comes = chain == _RECEIVED
         ports = self._set([struct.pack(">H", port) for port in sorted(open_ports)])
         local = [*nft.transport_in(*self._set([_TCP])), *nft.port_in(*ports, source=not comes)]
+        is_ipv4 = self.family == nft.FAMILY_IPV4
         for address, port in callers or [("", 0)]:
-            far = nft.address_is(address, source=comes) if address else []
+            if is_ipv4 and ":" in address:
+                continue
+            far = (nft.header_has if is_ipv4 else nft.address_is)(address, source=comes) if address else []
             if port:
                 far += nft.port_in(*self._set([struct.pack(">H", port)]), source=comes)
             self.add(chain, [*local, *far, *nft.accept()])
