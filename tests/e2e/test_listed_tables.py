@@ -41,6 +41,8 @@ TABLES = {
 @pytest.mark.parametrize("name", TABLES)
 def test_nft_lists_the_table_of_a_fault(name):
     command = ["unshare", "--net", sys.executable, "-c", LOAD_AND_LIST]
-    done = subprocess.run(command, input=encode_batch(TABLES[name]), capture_output=True, timeout=60, check=False)
+    done = subprocess.run(
+        command, input=encode_batch(TABLES[name]), capture_output=True, timeout=60, check=False
+    )
     assert done.returncode == 0, done.stderr
     assert b" fault {" in done.stdout

@@ -1,5 +1,7 @@
 """A fault that Outlast simulates over SSH has the effect of the real one."""
 
+import re
+from contextlib import ExitStack
 from dataclasses import replace
 
 import pytest
@@ -9,6 +11,7 @@ from judge.failures import ANNOUNCE_AGAIN, FAILURES
 from judge.staging import NAME, Staging
 from judge.trial import run_trial
 
+ASSESS = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
 TOLERANCE_S = 5
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
@@ -48,9 +51,54 @@ def test_after_a_power_failure_a_standby_is_restored_and_a_replaced_primary_stay
     staging = Staging(production_of("repmgr"))
     staging.attach("faults=all")
     only = ("--only", "standby-power-off,primary-power-off")
-    assessment = staging.run("assess", NAME, "--in-place", "--yes", "--rto", "45s", *only).json
+    assessment = staging.run(*ASSESS, *only).json
     assert len(assessment["tested"]) == 2
     (primary,) = staging.cluster.primaries()
     assert primary != FIRST
-    assert f"if {FIRST} was a primary, do not just start it" in assessment["stopped"]
+    assert f"If {FIRST} was a primary, do not just start it" in assessment["stopped"]
     assert [staging.site.error_of(host, "pgrep repmgrd") for host in STANDBYS] == ["", ""]
+    assert "does not start at boot" in assessment["assumed"][0]
+
+
+@pytest.mark.xdist_group("repmgr")
+def test_the_printed_repair_lets_an_assessment_be_resumed(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all")
+    command = (*ASSESS, "--only", "primary-power-off,postgres-kill")
+    stopped = staging.run(*command).json
+    assert (stopped["ended"], len(stopped["tested"])) == ("stopped", 1)
+
+    repair = re.search(r"erases the node's data.\n((?:  .*\n)+)", stopped["stopped"])[1]
+    staging.site.run(FIRST, repair)
+    staging.cluster.wait_until_healthy()
+    resumed = staging.run(*command, "--resume").json
+    assert (resumed["ended"], len(resumed["tested"])) == ("complete", 2)
+
+
+@pytest.mark.xdist_group("repmgr")
+def test_a_promoted_node_that_is_read_only_gets_no_shorter_timeouts(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all")
+    alter = "runuser -u postgres -- psql -c 'alter system {}' -c 'select pg_reload_conf()'"
+    setting = "default_transaction_read_only"
+    with ExitStack() as changes:
+        for host in STANDBYS:
+            changes.enter_context(
+                staging.changed(host, alter.format(f"set {setting} = on"), alter.format(f"reset {setting}"))
+            )
+        assessment = staging.run(*ASSESS, "--only", "postgres-kill").json
+    assert (assessment["verdict"], assessment["recommendation"]) == ("fail", None)
+    assert [finding["remedy"] for finding in assessment["findings"]] == [None]
+
+
+@pytest.mark.xdist_group("repmgr")
+def test_a_follow_command_that_fails_is_the_cause(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all")
+    edit = "sed -i '/^follow_command/s,{},{},' /etc/repmgr.conf; systemctl restart repmgrd"
+    right, wrong = "/etc/repmgr.conf", "/etc/old/repmgr.conf"
+    with staging.changed(STANDBYS[-1], edit.format(right, wrong), edit.format(wrong, right)):
+        assessment = staging.run(*ASSESS, "--only", "postgres-kill").json
+    (finding,) = assessment["findings"]
+    assert f'follow_command failed: provided configuration file "{wrong}" not found' in finding["cause"]
+    assert "Correct follow_command" in finding["no_remedy"]

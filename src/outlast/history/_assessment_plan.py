@@ -35,6 +35,7 @@ class AssessmentPlan:
     Attributes:
         place: Where they would happen, or "" for labs.
         excluded: The failures whose absence rules out a pass, each with what would let it run.
+        caveat: What may keep the list from running to its end, or "".
     """
 
     cluster: str
@@ -43,3 +44,4 @@ class AssessmentPlan:
     not_tested: tuple[UntestedItem, ...]
     place: str = ""
     excluded: tuple[UntestedItem, ...] = ()
+    caveat: str = ""

@@ -56,6 +56,8 @@ class ObservedSymptom:
     Attributes:
         causes: The names of the causes that the run's report gives.
         rto_s: The user's objective, if one was stated.
+        _outlasted_failover: Whether the outage went on for good, although another node had been promoted.
+        _is_untestable: Whether no run will try a remedy, so that only one for the identified cause may be offered.
     """
 
     kind: FindingKind
@@ -64,6 +66,8 @@ class ObservedSymptom:
     two_writers_s: float | None = None
     causes: tuple[str, ...] = ()
     rto_s: float | None = None
+    _outlasted_failover: bool = field(default=False, kw_only=True)
+    _is_untestable: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -98,7 +98,7 @@ async def test_a_cluster_that_needs_a_repair_gets_no_further_failure_and_no_pass
     assessment = await assessed(place, tmp_path)
     assert len(place.runs) == breaks_after + 1
     assert (assessment.verdict, assessment.ended) == ("unknown", ended)
-    assert early_end(assessment).endswith("db1 is down; start it")
+    assert early_end(assessment).endswith("db1 is down.\nstart it")
 
 
 async def test_a_finding_is_neither_repeated_nor_fixed_where_no_fix_can_be_tried(tmp_path):

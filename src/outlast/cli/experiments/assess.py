@@ -95,7 +95,11 @@ _NOT_FOR_A_REVIEW: Final = (
         callback=lambda _context, _option, values: failure_names(values, "--accept"),
         help="Test and show these failures, but do not let them fail the assessment or call for a fix.",
     ),
-    click.option("--dry-run", is_flag=True, help="List the failures and their limits, and run none."),
+    click.option(
+        "--dry-run",
+        is_flag=True,
+        help="List the failures and their limits, and run none. With --compose, a copy is started for that.",
+    ),
     click.option(
         "--in-place",
         is_flag=True,

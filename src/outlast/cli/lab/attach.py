@@ -30,7 +30,7 @@ from outlast.plugins.attached.compose_lab import attach_project
 from outlast.plugins.attached.discovery import discover, discover_on_platform
 from outlast.plugins.attached.file_update import StatedOptions, earlier_file, update_file
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
-from outlast.plugins.attached.managers import URL
+from outlast.plugins.attached.managers import NO_MANAGER, URL
 from outlast.plugins.attached.platforms import PlatformRequest, platform_of
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
 from outlast.plugins.attached.spec import attached as attached_spec
@@ -272,10 +272,10 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
     _print_hosts(cluster.attached)
     say(f"version: {version}")
     say(f"sync: {cluster.sync}")
-    say(
-        f"manager: {cluster.attached.manager_name}; allowed: reading"
-        + "".join(f", {act}" for act in cluster.attached.allow)
-    )
+    manager = cluster.attached.manager_name
+    if manager == NO_MANAGER and any("repmgrd" in host.units for host in cluster.attached.hosts):
+        manager = "repmgr, without switchovers"
+    say(f"manager: {manager}; allowed: {', '.join(('reading', *cluster.attached.allow))}")
 
 
 def _print_hosts(attached: AttachedSpec) -> None:

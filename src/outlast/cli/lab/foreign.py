@@ -6,6 +6,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from outlast.cli.console import OUT, table
+from outlast.cli.lab.node_lines import shown_role
 from outlast.cli.output import print_json, say
 from outlast.plugins.postgres.servers.failover_cost import ExpectedLoss
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
@@ -70,7 +71,7 @@ def _tell(cluster: ForeignCluster) -> None:
     for node in cluster.nodes:
         nodes.add_row(
             literal_text(node.name),
-            node.role,
+            shown_role(node),
             literal_text(node.state if node.healthy else f"{node.state} (!)"),
             str(node.timeline or ""),
             "" if node.lag_bytes is None else f"{node.lag_bytes:,} B",

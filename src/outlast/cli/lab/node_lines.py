@@ -9,7 +9,7 @@ from itertools import compress
 from typing import Final
 
 from outlast.report.literal import literal
-from outlast.systems.base import Cluster, ClusterView, NodeView
+from outlast.systems.base import Cluster, ClusterView, NodeView, Role
 from outlast.systems.registry import is_external
 
 COLUMNS: Final = (
@@ -49,7 +49,7 @@ def node_rows(nodes: Sequence[NodeView]) -> list[tuple[str, ...]]:
 def _cells(node: NodeView) -> tuple[str, ...]:
     return (
         literal(node.name),
-        node.role,
+        shown_role(node),
         literal(node.state if node.healthy else f"{node.state} (!)"),
         str(node.timeline or ""),
         "" if node.lag_bytes is None else f"{node.lag_bytes:,} B",
@@ -59,6 +59,12 @@ def _cells(node: NodeView) -> tuple[str, ...]:
         f"{node.address}:{node.port}" if node.port else node.address,
         f"127.0.0.1:{node.published_port}" if node.published_port else "",
     )
+
+
+def shown_role(node: NodeView) -> str:
+    """Return a node's role. A server that does not answer counts as a standby, but may have been the primary."""
+    is_silent = node.role is Role.STANDBY and node.state == "unreachable" and not node.timeline
+    return "unknown" if is_silent else node.role
 
 
 def _lags(node: NodeView) -> str:

@@ -450,7 +450,7 @@ class Assessor:
                 self._stop(error)
 
     def _stop(self, error: PlaceUnusableError) -> None:
-        self._stopped = f"{error.message}; {error.hint}" if error.hint else error.message
+        self._stopped = f"{error.message}.\n{error.hint}" if error.hint else error.message
 
     def _next(self, places: int) -> Trial | None:
         first = self._cases[0].first

@@ -258,7 +258,7 @@ class Confirmed:
     @property
     def symptom(self) -> ObservedSymptom:
         """The finding as its system is told of it. It comes from the first run, so that the remedies stay the same."""
-        outcome = self.case.first.showing(self.kind)[0]
+        outcome, place = self.case.first.showing(self.kind)[0], self.case.experiment._place
         return ObservedSymptom(
             kind=self.kind,
             drill=self.case.experiment.drill,
@@ -266,6 +266,8 @@ class Confirmed:
             two_writers_s=outcome.two_writers_s,
             causes=outcome.found[self.kind].rules,
             rto_s=self.case.objectives.rto_s,
+            _outlasted_failover=outcome.found[self.kind].step == "routing" and not outcome.outage_ended,
+            _is_untestable=place is not None and not place.tries_fixes,
         )
 
     def candidates(self) -> Sequence[Remedy]:

@@ -46,6 +46,7 @@ class Sighting:
         rules: The names of its causes.
         advice: What the cause's rule says helps.
         moves: The direction in which that advice moves each setting.
+        step: Where the failover stopped or took longest, if no rule names a cause.
     """
 
     summary: str
@@ -54,6 +55,7 @@ class Sighting:
     advice: str = ""
     timeline: tuple[TimelineEvent, ...] = ()
     moves: Mapping[str, str] = field(default_factory=dict)
+    step: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -316,6 +318,7 @@ def _sighting(kind: FindingKind, check: Document, report: Document, experiment: 
         " Risk: ".join(filter(None, [cause.get("remedy"), cause.get("risk")])),
         timeline_of(report, check),
         cause.get("moves", {}),
+        cause.get("step") or "",
     )
 
 

@@ -12,7 +12,7 @@ from outlast.plugins._stack.effective import effective_spec, manager_system
 from outlast.plugins._stack.facts import uses_raft
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.service_failures import ServiceFailures
+from outlast.plugins._stack.service_failures import ServiceFailures, postgres_starts_at_boot
 from outlast.plugins.postgres._failures.circumstances import Circumstances
 from outlast.plugins.postgres._failures.selection import STALE_NODE
 from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, step
@@ -88,7 +88,9 @@ class StackFailures(FailureCatalog):
         if self._has_patroni:
             return True
         if name == STALE_NODE and self._facts["manager"] == "repmgr":
-            return self._services.postgres_starts_at_boot()  # otherwise an operator decides which node starts
+            return postgres_starts_at_boot(
+                stack_of(self.spec)
+            )  # otherwise an operator decides which node starts
         if len(self._circumstances.vrrp_hosts) > 1 and name == "network-flaps":
             return False  # it cuts off a standby, which only a DCS keeps from promoting itself
         return self._manager_catalog._supports(name.removeprefix("primary-"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from outlast.history._review import ReviewItem
 from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact, unobserved_line
@@ -13,6 +13,8 @@ from outlast.plugins._deployment.hosts import HostFile, Stack
 
 if TYPE_CHECKING:
     from outlast.plugins._deployment.facts.problem import FactProblem
+
+COLLECT_AGAIN: Final = " Then collect again."
 
 
 def _problems(stack: Stack) -> list[FactProblem]:
@@ -32,7 +34,7 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
             severity=problem.severity,
             summary=problem.text("summary"),
             consequence=problem.text("consequence"),
-            correction=problem.text("correction") + " Then collect again." * problem.is_error,
+            correction=problem.text("correction") + COLLECT_AGAIN * problem.is_error,
             cost=problem.text("cost"),
             rule=problem.rule,
         )

@@ -34,6 +34,14 @@ _TAKEOVER_ADVERTS: Final = 4
 _PLACES: Final = {"primary": "the primary's host", _ENTRY_HOST: "the host that clients connect to"}
 
 
+def postgres_starts_at_boot(stack: Stack) -> bool:
+    """Return whether no node leaves the start of its server to an operator."""
+    return not any(
+        {"postgresql", service.unit.name}.intersection(listed_units(service.host.text(BY_HAND)))
+        for service in running(stack, "postgres")
+    )
+
+
 class ServiceFailures:
     """Derives failures from what runs on a stack's hosts. A failover that follows one is not a finding.
 
@@ -150,14 +158,7 @@ class ServiceFailures:
         """Return why a rebooted node rejoins only with an operator's help, or ""."""
         if facts_of(self._spec)["manager"] == "pgpool":
             return "Pgpool-II detaches a node that goes away"
-        return "" if self.postgres_starts_at_boot() else "PostgreSQL does not start at boot"
-
-    def postgres_starts_at_boot(self) -> bool:
-        """Return whether no node leaves the start of its server to an operator."""
-        return not any(
-            {"postgresql", service.unit.name}.intersection(listed_units(service.host.text(BY_HAND)))
-            for service in running(self._stack, "postgres")
-        )
+        return "" if postgres_starts_at_boot(self._stack) else "PostgreSQL does not start at boot"
 
     def untested(self) -> Iterator[UntestedItem]:
         """Yield a proxy that stays down, PgBouncer's other routes, a reboot by runbook, and the kill of repmgrd."""

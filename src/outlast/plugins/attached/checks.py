@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Collection, Iterable
 from typing import Final
 
+import psycopg
+
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import HostError
 from outlast.plugins.attached._failover_checks import examine_failover
@@ -67,15 +69,13 @@ async def _machine(machines: Machines, node: str) -> Diagnosis:
     """Start an agent on a node's machine, and report its capabilities and clock offset."""
     what = f"machine of {node}"
     try:
-        facts = await machines.facts(node)
         offset_s, error_s = await (await machines.agent(node)).clock_offset()
+        facts = await machines.facts(node)
     except HostError as error:
-        return Diagnosis(
-            what,
-            CheckState.UNSEEN,
-            error.message,
-            "check the via, sudo and python settings in the cluster file",
-        )
+        if isinstance(error.__cause__, psycopg.Error):
+            return Diagnosis(what, CheckState.UNSEEN, "it answers, but is checked only while its server does")
+        hint = "check the via, sudo and python settings in the cluster file"
+        return Diagnosis(what, CheckState.UNSEEN, error.message, hint)
     can = (
         "can send signals and filter packets"
         if facts.net_admin
@@ -124,7 +124,7 @@ async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
         return Diagnosis(what, CheckState.BAD, "no node accepts writes")
     if not isinstance(cluster, HasLeaderRecord):
         return Diagnosis(
-            what, CheckState.NOTE, f"{found.primary} accepts writes; no cluster manager is configured"
+            what, CheckState.NOTE, f"{found.primary} is the primary; the cluster file names no manager to ask"
         )
     try:
         leader = await cluster.leader_record()

@@ -70,7 +70,16 @@ class RemedyCatalog:
             FindingKind.SLOW_RECOVERY: self.for_slow_recovery,
             FindingKind.NEEDLESS_FAILOVER: self.for_needless_failover,
         }[self.symptom.kind]
-        return tuple(self._legal(candidates()))
+        offered = filter(self._treats_cause, candidates()) if self.symptom._is_untestable else candidates()
+        return tuple(self._legal(offered))
+
+    def _treats_cause(self, remedy: Remedy) -> bool:
+        """Return whether a remedy changes a setting that the rule of an identified cause names."""
+        from outlast.run.cause_rules import rules_of  # here: it loads the checkers
+
+        rules = (rule for rule in rules_of(self.spec.system) if rule.id in self.symptom.causes)
+        names = {key.rpartition(".")[2] for key in remedy.settings}
+        return any(names.intersection(rule.changes) for rule in rules)
 
     def _legal(self, candidates: Iterable[Remedy]) -> Iterator[Remedy]:
         seen = [to_document(self.spec)]
@@ -216,7 +225,8 @@ class RemedyCatalog:
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
             yield from self.fences()  # clients stayed on the old primary, however fast the failover was
         yield from self.unblocked_replay()
-        route = list(self.faster_route())
+        keeps_primary = self.hits_standby() and not self.is_caused_by("proxy-", "pooler-")
+        route = [] if keeps_primary else list(self.faster_route())
         if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
             yield from (one for one in route if "haproxy.shutdown_sessions" in one.settings)
             if (self.symptom.outage_s or math.inf) > self.symptom.drill.duration_s - START_S:
@@ -244,7 +254,7 @@ class RemedyCatalog:
 
     def _waited_for_timeouts(self) -> bool:
         """Return whether the manager's timeouts can explain an outage. If not, shortening them only adds risk."""
-        if self._lasted_until_healed():
+        if self._lasted_until_healed() or self.symptom._outlasted_failover:
             return False
         if not any(self.faults()):
             return bool(system(self.spec.system)._loop_query(self.spec))

@@ -212,8 +212,8 @@ class RepmgrRemedies(pg.RemedyCatalog):
             )
         if self.symptom.kind is FindingKind.NO_REJOIN:
             return (
-                "Stop the node cleanly and run repmgr node rejoin --force-rewind, or clone it again. Both destroy "
-                "commits that exist only on that node, so copy its data directory first."
+                "Read repmgrd's log on that node. If its data cannot be used, clone it again with repmgr standby "
+                "clone --force. That destroys commits that exist only on that node, so copy its data directory first."
             )
         return super().advice()
 

@@ -337,8 +337,23 @@ rules:
     unless:
       - {log: repmgr, node: subject, match: 'NODE REJOIN successful'}
     remedy:
-      - text: Stop PostgreSQL on the node cleanly. Run repmgr node rejoin with --force-rewind.
+      - text: >-
+          Stop PostgreSQL on the node cleanly. Run repmgr node rejoin with --force-rewind, and with the primary's
+          conninfo as -d.
         risk: Commits that exist only on this node are lost for good, so copy its data directory first.
+    permanent: true
+
+  - id: follow-command-failed
+    explains: [node-behind]
+    cause: '{node} did not follow the new primary, because its follow_command failed: {error}.'
+    when:
+      - {log: repmgrd, node: subject, match: 'attempting to follow new primary'}
+      - log: repmgrd
+        node: subject
+        match: '(?P<error>provided configuration file ".*" not found|[^ ]+: (not found|Permission denied)$)'
+    remedy:
+      - text: Correct follow_command in that node's repmgr.conf, and restart repmgrd.
+        risk: none
     permanent: true
 
   - id: reconnect-attempts

@@ -18,7 +18,13 @@ def add_headline(out: Lines, assessment: Assessment) -> None:
     label = _label(assessment)
     out.prose(answer(assessment), "bold", label)
     indent = (" " * len(label[0]), "")
-    out.prose(early_end(assessment), "bold yellow", indent)
+    reason, *repair = early_end(assessment).split("\n")
+    out.prose(reason, "bold yellow", indent)
+    for line in repair:
+        if line.startswith(" "):  # wrapping would break a command
+            out.line(indent, (line, ""))
+        else:
+            out.prose(line, "yellow", indent)
     out.prose(assessment.cluster, "dim", indent)
     out.prose(f"Tested {assessment.place}." if assessment.place else "", "dim", indent)
     out.prose(versions_line(assessment.versions), "dim", indent)
@@ -52,6 +58,7 @@ def _early_text(assessment: Assessment) -> str:
     if failing:
         reason = f"{sentence(failing[0].failure)} {sentence(failing[0].summary)}"
     else:
-        reason = f"The review found {counted(assessment.review, 'error')} in your files."
+        first = next((item.summary for item in assessment.review if item.severity == "error"), "")
+        reason = f"The review found {counted(assessment.review, 'error')} in your files: {sentence(first)}"
     rest = "the other failures" if assessment.in_place else "the other failures and a fix"
     return f"{reason} The assessment goes on, to test {rest}."

@@ -31,6 +31,7 @@ def print_plan(console: Console, plan: AssessmentPlan) -> None:
     add_columns(out, [header, *map(_row, plan.failures)], wrapped=1)
     if any(failure.after_healing for failure in plan.failures):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
+    out.prose(plan.caveat, "yellow")
     _add_untested(out, "Excluded, so the result cannot be a pass", plan.excluded)
     _add_untested(out, "Not tested", plan.not_tested)
     out.print()

@@ -91,7 +91,7 @@ def _row(row: RecoveryRow, assessment: Assessment) -> list[Span]:
     elif failure.accepted and False not in (failure.meets_rpo, failure.meets_rto):
         marks.append("accepted")
     elif row.failed and failure.meets_rto is None and not failure.outage_ended:
-        marks.append("did not recover")
+        marks.append("did not recover unaided")
     elif failure.note and failure.meets_rto is None and failure.outage_ended and not row.findings:
         marks.append("downtime not judged")
     mark = ", ".join(filter(None, marks))

@@ -10,6 +10,7 @@ from outlast.history.assessment import Assessment, FindingKind, TestedFailure, T
 from outlast.report.assessment.findings import _TITLES
 from outlast.report.assessment.recovery import RecoveryCell
 from outlast.report.assessment.wording import assignments, count, seconds
+from outlast.systems._review_key import REVIEW_KEY
 
 AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
 """The note on a figure with an asterisk."""
@@ -17,7 +18,12 @@ AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
 
 def change_text(remedy: TriedRemedy) -> str:
     """Return what a remedy changes."""
-    return ", ".join(["the review's corrections"] * remedy.corrects_review + assignments(remedy.settings))
+    prefix = f"{REVIEW_KEY}."
+    settings = {key: value for key, value in remedy.settings.items() if not key.startswith(prefix)}
+    rules = [
+        f"the correction of {key.removeprefix(prefix)}" for key in remedy.settings if key not in settings
+    ]
+    return ", ".join(["the review's corrections"] * remedy.corrects_review + rules + assignments(settings))
 
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:

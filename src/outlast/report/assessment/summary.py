@@ -40,7 +40,8 @@ def answer(assessment: Assessment) -> str:
     if not assessment.only:
         return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list. {_result(assessment)}"
     total = len(assessment.only) + len(assessment.not_selected)
-    return f"This covers only {len(assessment.only)} of the {total} failures. {_result(assessment)}"
+    covered = sum(failure.name in assessment.only for failure in assessment.tested)
+    return f"This covers only {covered} of the {total} failures. {_result(assessment)}"
 
 
 def _verdict_label(assessment: Assessment) -> str:
@@ -164,7 +165,7 @@ def _fixes(fixed: int, total: int) -> str:
 
 
 def early_end(assessment: Assessment) -> str:
-    """Return why the results are incomplete, or "" if the assessment ran to its end."""
+    """Return why the results are incomplete, or "". Any further lines are the steps of a repair."""
     reasons = [_ENDED_EARLY.get(assessment.ended, "")]
     if assessment.stopped:
         lead = (

@@ -59,7 +59,7 @@ cannot-read:
   bars_promotion: false
   summary: "{program} on {host} cannot use {target} for {needed_by} as {user}: {problem}"
   consequence: Whatever next needs that file fails, such as a restart or a command in a failover.
-  correction: Let {user} read it. A private key must be closed to other users.
+  correction: Check that the path is right, and let {user} read the file. A private key must be closed to other users.
 cannot-write:
   title: A service cannot write where it needs to
   <<: *permission

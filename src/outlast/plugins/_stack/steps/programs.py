@@ -34,10 +34,7 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
         verbs = {_verb(own) for own in by_host.values()}
         text = f"Edit the files of {subject}" if not subject.startswith("/") else f"Edit {subject}"
         if "restart" in verbs:
-            checks = {
-                service.host.name: [f"systemctl is-active {shlex.quote(service.unit.name)}"]
-                for service in running(stack, subject)
-            }
+            checks = {service.host.name: _runs(service) for service in running(stack, subject)}
             steps += host_steps(f"Check that {subject} runs everywhere, before one host restarts it.", checks)
             text += ", and restart it. That closes its connections"
         elif "reload" in verbs:
@@ -52,6 +49,12 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
         commands = {host: _command(own) for host, own in by_host.items()}
         steps += host_steps(text, commands, is_tested=subject == "keepalived" and verbs == {"reload"})
     return steps
+
+
+def _runs(service: HostService) -> list[str]:
+    """Return the commands that fail unless a service runs. Debian's unit of repmgrd stays active after its exit."""
+    has_process = ["ps -C repmgrd"] if service.program == "repmgrd" else []
+    return [f"systemctl is-active {shlex.quote(service.unit.name)}", *has_process]
 
 
 def _verb(edits: Sequence[FileEdit]) -> str:
@@ -105,10 +108,11 @@ def _check(service: HostService) -> list[str]:
         return [program, "-c", *(word for path in files for word in ("-f", path))]
     if service.program == "keepalived":
         return [program, "--config-test", "-f", service.config]
-    return [*_repmgr(service), "node", "status"] if service.program == "repmgrd" else []
+    return [*repmgr_command(service), "node", "status"] if service.program == "repmgrd" else []
 
 
-def _repmgr(service: HostService) -> list[str]:
+def repmgr_command(service: HostService) -> list[str]:
+    """Return how root runs repmgr with the file of a repmgrd."""
     program = next(
         (word.removesuffix("d") for word in service.argv[:1] if word.endswith("bin/repmgrd")), "repmgr"
     )
@@ -117,7 +121,7 @@ def _repmgr(service: HostService) -> list[str]:
 
 def _before_repmgrd_restarts(service: HostService, edits: Sequence[FileEdit]) -> list[str]:
     data = service.settings().get("data_directory") or host_facts(service.host)["data"]
-    repmgr = shlex.join(_repmgr(service))
+    repmgr = shlex.join(repmgr_command(service))
     lines = [
         f"pid=$(head -1 {shlex.quote(f'{data}/postmaster.pid')})",
         f"if grep -qF {shlex.quote(f'/{service.unit.name}.service')} /proc/$pid/cgroup; then",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from itertools import chain
+import contextlib
+from collections.abc import Callable, Mapping
 from typing import Final
 
 import psycopg
@@ -14,9 +14,11 @@ from outlast.experiments.assess._place import PlaceUnusableError
 from outlast.faults import journal
 from outlast.hosts.attached.transport import SSH
 from outlast.plugins._deployment.remote import ask
+from outlast.plugins._deployment.services import HostService
+from outlast.plugins.attached._assess.repair import repair_steps
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import SCHEMA_NOTE
-from outlast.plugins.attached.spec import AttachedHost, AttachedSpec
+from outlast.plugins.attached.spec import AttachedSpec
 from outlast.plugins.postgres.servers._any_encoding import open_connection
 from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
 from outlast.plugins.postgres.servers.views import fetch_within
@@ -32,9 +34,15 @@ for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || re
 
 
 async def healthy_primary(
-    cluster: AttachedCluster, progress: Callable[[str], None], timeout_s: float = HEALTH_TIMEOUT_S
+    cluster: AttachedCluster,
+    progress: Callable[[str], None],
+    timeout_s: float = HEALTH_TIMEOUT_S,
+    repmgr: Mapping[str, HostService] | None = None,
 ) -> str:
     """Undo what an earlier run has left, wait until the cluster is healthy, and return its primary.
+
+    Args:
+        repmgr: The repmgrd of each node, for the commands of a repair.
 
     Raises:
         PlaceUnusableError: A fault remains, or the cluster does not become healthy.
@@ -48,9 +56,9 @@ async def healthy_primary(
         is_first = not trouble
         view = view if is_first else await cluster.view()
         trouble = view.missing or _sync_trouble(cluster, view) or await _route_trouble(cluster)
-        trouble = trouble or await _stopped_units(cluster.attached)
+        trouble = trouble or await _unit_trouble(cluster.attached)
         if trouble and is_first:
-            progress(f"waiting for a healthy cluster: {trouble}")
+            progress(f"waiting up to {timeout_s:g} s for a healthy cluster: {trouble}")
         return trouble
 
     try:
@@ -61,7 +69,8 @@ async def healthy_primary(
             for node in view.nodes
         )
         raise PlaceUnusableError(
-            f"{cluster.lab.name} is not healthy: {trouble} ({states})", hint=_repair(cluster, view)
+            f"{cluster.lab.name} is not healthy: {trouble} ({states})",
+            hint=await _repair(cluster, view, repmgr or {}),
         ) from error
     if (cluster.lab.folder / SCHEMA_NOTE).exists():  # only now, because dropping it waits for one primary
         await _remove_leftovers(cluster)
@@ -103,43 +112,34 @@ async def _route_trouble(cluster: AttachedCluster) -> str:
     return "the clients' entry point leads to a standby" if is_standby else ""
 
 
-async def _stopped_units(attached: AttachedSpec) -> str:
-    """Return which of the units that ran when the cluster was attached are not active, or ""."""
-
-    async def on_host(host: AttachedHost) -> list[str]:
-        try:
-            records = await ask(
-                attached.machine_access(host.name), _INACTIVE, filter(None, host.units.values())
-            )
-        except HostError as error:
-            return [error.message]
-        return [
-            f"{unit} is not running on {host.name} (systemctl restart {unit})" for unit in records["inactive"]
-        ]
-
-    hosts = (host for host in attached.hosts if str(host.via).startswith(SSH))
-    return "; ".join(chain.from_iterable(await asyncio.gather(*map(on_host, hosts))))
+async def _unit_trouble(attached: AttachedSpec) -> str:
+    try:
+        stopped = await _stopped_units(attached)
+    except HostError as error:
+        return error.message
+    return "; ".join(f"{unit} is not running on {host}" for host, units in stopped.items() for unit in units)
 
 
-def _repair(cluster: AttachedCluster, view: ClusterView) -> str:
-    attached, steps = cluster.attached, []
-    for node in (node for node in view.nodes if not node.healthy):
-        units = attached.host(node.name).units
-        if unit := units.get(attached.manager) or units.get("postgres"):
-            steps.append(f"on {node.name}, read journalctl -u {unit}")
-        if view.primary in (None, node.name):
-            continue
-        if attached.manager == "patroni":
-            steps.append(
-                f"if {node.name} cannot follow {view.primary}, run patronictl reinit {attached.scope} {node.name}, "
-                "which erases its data"
-            )
-        else:
-            steps.append(
-                f"if {node.name} was a primary, do not just start it, but rejoin it as a standby of {view.primary}"
-            )
+async def _stopped_units(attached: AttachedSpec) -> dict[str, list[str]]:
+    """Return the units that ran when the cluster was attached and do not now, by host. Raises HostError."""
+    hosts = [host for host in attached.hosts if str(host.via).startswith(SSH)]
+    answers = await asyncio.gather(
+        *(
+            ask(attached.machine_access(host.name), _INACTIVE, filter(None, host.units.values()))
+            for host in hosts
+        )
+    )
+    found = {host.name: list(records["inactive"]) for host, records in zip(hosts, answers, strict=True)}
+    return {host: units for host, units in found.items() if units}
+
+
+async def _repair(cluster: AttachedCluster, view: ClusterView, repmgr: Mapping[str, HostService]) -> str:
+    attached, stopped = cluster.attached, dict[str, list[str]]()
+    with contextlib.suppress(HostError):  # the doctor names a host that does not answer
+        stopped = await _stopped_units(attached)
+    steps = list(repair_steps(attached, view, stopped, repmgr))
     if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):
         steps.append(
-            "if patronictl list shows a synchronous standby all the same, restart Patroni on that standby"
+            "If patronictl list shows a synchronous standby all the same, restart Patroni on that standby."
         )
-    return "; ".join([*steps, f"run outlast doctor --lab {attached.name} to find the cause"])
+    return "\n".join([*steps, "To check the cluster, run:", f"  outlast doctor --lab {attached.name}"])

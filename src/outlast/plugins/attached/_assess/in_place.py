@@ -17,12 +17,16 @@ from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
 from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._deployment.services import HostService
 from outlast.plugins._stack.client_path import PROXIES
 from outlast.plugins._stack.reader import stack_of
+from outlast.plugins._stack.section import SYSTEM
+from outlast.plugins._stack.service_failures import postgres_starts_at_boot
 from outlast.plugins.attached._assess import earlier
 from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
 from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
-from outlast.plugins.attached._assess.reading import RunningDeployment, by_host, read_deployment
+from outlast.plugins.attached._assess.reading import RunningDeployment, on_hosts, read_deployment
+from outlast.plugins.attached._assess.repair import repmgr_services
 from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
@@ -37,6 +41,14 @@ _SAFE: Final = (
 """A hook for any other fault does not add that to the list."""
 _KEY_RULE: Final = "patroni-overwrites-leader-key"
 _FIRST_CHECK_S: Final = 10.0
+_NO_REJOIN: Final = (
+    "Unless your own scripts rejoin a replaced primary, the assessment stops after each failover. It then prints "
+    "how to repair the cluster, and --resume goes on."
+)
+_STARTED_AFTERWARDS: Final = (
+    "an operator starts a server that does not start at boot; Outlast does so for a standby, once a run has "
+    "ended"
+)
 _NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
 
 
@@ -49,7 +61,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
     async with reserved(cluster, for_sessions=True):
         if not request.dry_run:
             try:
-                await _usable_primary(cluster, request, _FIRST_CHECK_S)
+                await _usable_primary(cluster, request, _FIRST_CHECK_S, {})
             except PlaceUnusableError as error:  # nothing has started, so this is a refusal
                 raise UnavailableError(error.message, hint=error.hint) from error
         deployment = await read_deployment(cluster.attached, request)
@@ -81,8 +93,10 @@ def _attached_cluster(name: str) -> AttachedCluster:
     return cluster
 
 
-async def _usable_primary(cluster: AttachedCluster, request: PlaceRequest, timeout_s: float) -> str:
-    primary = await healthy_primary(cluster, request.progress, timeout_s)
+async def _usable_primary(
+    cluster: AttachedCluster, request: PlaceRequest, timeout_s: float, repmgr: Mapping[str, HostService]
+) -> str:
+    primary = await healthy_primary(cluster, request.progress, timeout_s, repmgr)
     try:
         await refuse_other_writers(cluster)
     except (ClusterError, UnavailableError) as error:
@@ -111,11 +125,15 @@ class InPlace(AttachedPlace):
         self._unread = deployment.unread
         self._done = dict(done)
         self._before = before
+        self._repmgr = repmgr_services(self.subject.spec, self.names)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
         """Put the failures that have already run first, so that another interruption cannot lose their results."""
+        failures = super().failures(spec)
+        if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
+            failures = [_with_operator(failure) for failure in failures]
         return sorted(
-            super().failures(spec),
+            failures,
             key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
         )
 
@@ -172,7 +190,9 @@ class InPlace(AttachedPlace):
             raise ConfigError(
                 "the last assessment has tested every failure", key="--resume", hint="omit it to start again"
             )
-        return replace(plan, failures=failures)
+        return replace(
+            plan, failures=failures, caveat="" if self.cluster().attached.manager_program else _NO_REJOIN
+        )
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Return the result that a resumed assessment has, or else run the drill."""
@@ -180,11 +200,11 @@ class InPlace(AttachedPlace):
 
     async def usable_primary(self) -> str:
         """Also require that no other client writes."""
-        return await _usable_primary(self.cluster(), self.request, HEALTH_TIMEOUT_S)
+        return await _usable_primary(self.cluster(), self.request, HEALTH_TIMEOUT_S, self._repmgr)
 
     async def leave(self) -> None:
         """Require that the cluster is as healthy as it was found."""
-        await healthy_primary(self.cluster(), self.request.progress)
+        await healthy_primary(self.cluster(), self.request.progress, repmgr=self._repmgr)
 
     def completed(self, assessment: Assessment) -> Assessment:
         """Mark each fix as not yet verified, and add the results from before the last change."""
@@ -193,9 +213,7 @@ class InPlace(AttachedPlace):
         return replace(
             assessment,
             in_place=True,
-            review=tuple(
-                replace(item, file=by_host(item.file, self.request.store)) for item in assessment.review
-            ),
+            review=tuple(on_hosts(item, self.request.store) for item in assessment.review),
             findings=findings,
             recommendation=_untried(assessment.recommendation),
             compared_with=compared_with,
@@ -210,6 +228,14 @@ def _is_safe(failure: FailureMode) -> bool:
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
     is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
     return not (is_harmful or writes_much or is_sequence)
+
+
+def _with_operator(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:
+    if isinstance(failure, FailureMode) and any(
+        step.fault == "host_power_off" for step in failure.drill.timeline
+    ):
+        return replace(failure, assumes=_STARTED_AFTERWARDS)
+    return failure
 
 
 def _untried(remedy: TriedRemedy | None) -> TriedRemedy | None:

@@ -15,14 +15,16 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import ConfigError
+from outlast.history._review import ReviewItem
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.facts.model import FACTS_FILE
 from outlast.plugins._deployment.hosts import VERSIONS_FILE
 from outlast.plugins._stack.collect.output import collect_hosts
 from outlast.plugins._stack.fixes import changes_of
+from outlast.plugins._stack.observed import COLLECT_AGAIN
 from outlast.plugins._stack.patches import relative_name
 from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.section import SYSTEM
+from outlast.plugins._stack.section import SYSTEM, facts_of
 from outlast.plugins._stack.subject import AssessedCluster, read_subject
 from outlast.plugins.attached._assess.place import PlaceRequest
 from outlast.plugins.attached._ssh.discovery import refresh_shared
@@ -77,7 +79,8 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
         return await _translated(attached, by_host(error.message, request.store))
     by_via = {str(host.via): host.name for host in attached.hosts}
     names = {host.name: by_via[str(host.live.access.via)] for host in collected}
-    subject = AssessedCluster(spec, (), (attached.name,), partial(_changes_on_hosts, spec, request.store))
+    changes = partial(_changes_on_hosts, spec, request.store)
+    subject = AssessedCluster(spec, _entry_warnings(attached, spec), (attached.name,), changes)
     return RunningDeployment(subject, names, _digest_of_files(directory))
 
 
@@ -87,12 +90,24 @@ def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest)
     document |= {"name": attached.name, "differences": []}
     document["stack"] = {**document["stack"], "ignore": list(request.ignore)}
     if attached.clients:
-        stated = conninfo_to_dict(attached.clients)
-        entry = make_conninfo("", **{key: stated[key] for key in ("host", "port", "dbname") if key in stated})
-        spec = ClusterSpec(**document | {"stack": document["stack"] | {"entry": entry}})
+        spec = ClusterSpec(**document | {"stack": document["stack"] | {"entry": _entry_of(attached)}})
         if system(SYSTEM).illegal(spec) is None:  # otherwise the entry point is on none of these hosts
             return spec
     return ClusterSpec(**document)
+
+
+def _entry_of(attached: AttachedSpec) -> str:
+    stated = conninfo_to_dict(attached.clients)
+    return make_conninfo("", **{key: stated[key] for key in ("host", "port", "dbname") if key in stated})
+
+
+def _entry_warnings(attached: AttachedSpec, spec: ClusterSpec) -> tuple[str, ...]:
+    if not attached.clients or facts_of(spec)["entry"] == _entry_of(attached):
+        return ()
+    return (
+        f"the clients connect to {_entry_of(attached)}, which was not found on these hosts. No failure hits it, and "
+        f"the list and the limits are those of {facts_of(spec)['entry']}",
+    )
 
 
 def _changes_on_hosts(
@@ -108,6 +123,17 @@ def _changes_on_hosts(
                 replace(change, file=by_host(change.file, store), diff=by_host(change.diff, store))
             )
     return tuple(changes)
+
+
+def on_hosts(item: ReviewItem, store: Path) -> ReviewItem:
+    """Return a remark of the review without the files that only the copy has."""
+    file = by_host(item.file, store)
+    return replace(
+        item,
+        file="observed" if file in (FACTS_FILE, VERSIONS_FILE) else file,
+        summary=by_host(item.summary, store),
+        correction=item.correction.removesuffix(COLLECT_AGAIN),
+    )
 
 
 def by_host(text: str, store: Path) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -26,6 +25,7 @@ from outlast.plugins.compose._scratch.copies import ProjectCopy
 from outlast.plugins.compose._scratch.fix import ProjectFix, project_fix
 from outlast.plugins.compose._scratch.joining import JoinedCluster
 from outlast.plugins.compose._scratch.project import ScratchProject
+from outlast.plugins.compose._scratch.review import in_project
 from outlast.plugins.compose._scratch.tracing import ProjectSources
 from outlast.systems.assessment import FailureMode
 
@@ -45,6 +45,12 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
             f"{others[0].partition('=')[0]} cannot be set with --compose; edit your files", key="--set"
         )
     entry = request.settings[-1].removeprefix(_ENTRY) if request.settings else ""
+    if "verify-full" in entry:
+        raise ConfigError(
+            "sslmode=verify-full cannot work, because the clients dial the addresses of the copy's containers",
+            key="--set",
+            hint="use sslmode=require",
+        )
     project = ScratchProject.plan(files, allow_network=request.allow_network)
     copy, sources = ProjectCopy(project, request.progress), ProjectSources(files)
     try:
@@ -157,18 +163,9 @@ class _ScratchPlace(AttachedPlace):
         return self._primary
 
     def completed(self, assessment: Assessment) -> Assessment:
-        """Name each reviewed file by its container and its path there."""
-
-        def named(text: str) -> str:
-            copied = "|".join(map(re.escape, (self._top, f"{relative_name(self._top)}/")))
-            return re.sub(
-                rf"(?:{copied})(?:([\w-]+)(?=/))?", lambda match: f"{match[1]}:" if match[1] else "", text
-            )
-
-        review = tuple(
-            replace(item, file=named(item.file), summary=named(item.summary)) for item in assessment.review
-        )
-        return replace(assessment, review=review)
+        """Name each reviewed line by its place in the project."""
+        review = (in_project(item, Path(self._top), self._sources) for item in assessment.review)
+        return replace(assessment, review=tuple(review))
 
 
 def _did_no_damage(end: RunEnd) -> bool:
@@ -181,5 +178,9 @@ def _on_containers(failure: FailureMode | ExcludedFailure) -> FailureMode | Excl
     if isinstance(failure, ExcludedFailure):
         return failure
     boots = any(entry.fault in ("host_power_off", "host_shutdown") for entry in failure.drill.timeline)
-    drill = replace(failure.drill, recovery_s=_RECOVERY_S)
+    # A manager is often its container's first process, and then takes PostgreSQL with it.
+    title = failure.drill.title.replace(
+        "dies on the primary while PostgreSQL keeps running", "dies on the primary"
+    )
+    drill = replace(failure.drill, title=title, recovery_s=_RECOVERY_S)
     return replace(failure, drill=drill, assumes=_STARTED_BY_HAND if boots else "")

@@ -69,6 +69,12 @@ def resolve(files: Sequence[Path]) -> tuple[ComposeModel, list[str]]:
     printed = done.stderr.decode(errors="replace")
     if done.returncode and "Usage: config" in printed:
         raise UnavailableError("Docker Compose 1 is too old", hint="install the Docker Compose plugin")
+    if done.returncode and (unset := re.search(r"required variable (\w+) is missing a value", printed)):
+        raise ConfigError(
+            f"it requires the variable {unset[1]}, which has no value",
+            file=str(files[0]),
+            hint="set it in .env, or export it",
+        )
     if done.returncode:
         reason = cut_at_secret(redacted(_last_lines(_QUOTED_VARIABLES.sub(r"\1", printed))))
         raise ConfigError(f"Compose rejects the project: {reason.strip()}", file=str(files[0]))

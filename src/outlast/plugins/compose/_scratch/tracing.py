@@ -60,6 +60,14 @@ class ProjectSources:
                 edits |= own
         return edits
 
+    def place_of(self, rendered: Path, line: int) -> tuple[Path, int] | None:
+        """Return the file and the line from which a line of a container's file comes, or None. Lines count from 1."""
+        old = rendered.read_text(errors="replace").splitlines()
+        if (source := self._source_of(rendered, old)) is None:
+            return None
+        at = self._places(source, old, with_variables=True).get(line - 1)
+        return None if at is None else (source, at + 1)
+
     def edited(self, edits: LineEdits) -> dict[Path, str]:
         """Return the new text of each file."""
         files = {path: list(self.lines[path]) for path, _, _ in edits}
@@ -78,16 +86,20 @@ class ProjectSources:
         best = max(self.lines, key=likeness)
         return best if likeness(best)[0] >= min(_SHARED_LINES_MIN, len(wanted)) else None
 
+    def _places(self, source: Path, old: Sequence[str], *, with_variables: bool) -> dict[int, int]:
+        """Return the index in a source of each line that it has literally, or optionally with a variable."""
+        rendered, stated = ([line.strip() for line in text] for text in (old, self.lines[source]))
+        matcher, places = SequenceMatcher(None, rendered, stated, autojunk=False), dict[int, int]()
+        for kind, start, end, source_start, source_end in matcher.get_opcodes():
+            if kind == "equal" or (with_variables and end - start == source_end - source_start):
+                places.update(zip(range(start, end), range(source_start, source_end), strict=True))
+        return places
+
     def _in_source(
         self, source: Path, old: Sequence[str], replaced: range, added: Sequence[str]
     ) -> LineEdits:
         """Replace lines that the source has literally, or insert after a line that may hold a variable there."""
-        lines, places = self.lines[source], dict[int, int]()
-        rendered, stated = ([line.strip() for line in text] for text in (old, lines))
-        matcher = SequenceMatcher(None, rendered, stated, autojunk=False)
-        for kind, start, end, source_start, source_end in matcher.get_opcodes():
-            if kind == "equal" or (not replaced and end - start == source_end - source_start):
-                places.update(zip(range(start, end), range(source_start, source_end), strict=True))
+        lines, places = self.lines[source], self._places(source, old, with_variables=not replaced)
         anchors = list(replaced) or [replaced.start - 1]
         if not all(at in places for at in anchors) or places[anchors[-1]] - places[anchors[0]] >= len(
             anchors

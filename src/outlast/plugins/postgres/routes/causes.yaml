@@ -310,7 +310,7 @@ rules:
     explains: [outage]
     facts: [primary-stayed]
     settings: {route: 'haproxy|pgbouncer|pgpool'}
-    cause: A proxy or pooler was down, while {outcome}.
+    cause: The proxy or pooler on {host} was down, and the clients had no other way in, while {outcome}.
     when:
       - {log: fault, node: proxy, at: start, match: &down '^(host_|process_(kill|pause)|power_loss)'}
       - {log: fault, node: proxy, at: second-half, timer: true, match: *down}

@@ -1,0 +1,64 @@
+"""Tells the user how to repair a cluster that has not recovered. An indented line is a command."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping
+
+from outlast.config import ClusterSpec
+from outlast.plugins._deployment.model.repmgr import RepmgrNode
+from outlast.plugins._deployment.services import HostService, running
+from outlast.plugins._stack.reader import stack_of
+from outlast.plugins._stack.section import SYSTEM
+from outlast.plugins._stack.steps.programs import repmgr_command
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.systems.base import ClusterView
+
+
+def repmgr_services(spec: ClusterSpec, names: Mapping[str, str]) -> dict[str, HostService]:
+    """Return each repmgrd of a deployment, by the attached name of its host."""
+    services = running(stack_of(spec), "repmgrd") if spec.system == SYSTEM else []
+    return {names.get(service.host.name, service.host.name): service for service in services}
+
+
+def repair_steps(
+    attached: AttachedSpec,
+    view: ClusterView,
+    stopped_units: Mapping[str, list[str]],
+    repmgr: Mapping[str, HostService],
+) -> Iterator[str]:
+    """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts."""
+    unhealthy = [node.name for node in view.nodes if not node.healthy]
+    for node in unhealthy:
+        units = attached.host(node).units
+        if logged := [units[name] for name in (attached.manager, "postgres", "repmgrd") if units.get(name)]:
+            yield f"On {node}, read the log:"
+            yield f"  journalctl {' '.join(f'-u {unit}' for unit in logged)}"
+        if view.primary is not None and view.primary != node:
+            yield from _rejoin(attached, node, view.primary, repmgr)
+    for host, names in stopped_units.items():
+        if host not in unhealthy:
+            yield f"On {host}, start what has stopped, as root:"
+            yield f"  systemctl restart {' '.join(names)}"
+
+
+def _rejoin(attached: AttachedSpec, node: str, primary: str, repmgr: Mapping[str, HostService]) -> list[str]:
+    units = attached.host(node).units
+    if attached.manager == "patroni":
+        return [
+            f"If {node} cannot follow {primary}, rebuild it, which erases its data:",
+            f"  patronictl reinit {attached.scope} {node}",
+        ]
+    warning = f"If {node} was a primary, do not just start it."
+    if not ({node, primary} <= repmgr.keys() and units.get("postgres") and units.get("repmgrd")):
+        return [f"{warning} Rejoin it as a standby of {primary}."]
+    command, login = shlex.join(repmgr_command(repmgr[node])), RepmgrNode.of(repmgr[primary]).login
+    source = ["-h", login["host"], "-p", login["port"], "-U", login["user"], "-d", login["dbname"]]
+    return [
+        f"{warning} To make it a standby of {primary}, run this there as root. It erases the node's data.",
+        f"  cd / && systemctl stop {units['postgres']} &&",
+        f"  {command} standby clone --force --fast-checkpoint {shlex.join(source)} &&",
+        f"  systemctl start {units['postgres']} &&",
+        f"  {command} standby register --force --wait-sync=30 &&",
+        f"  systemctl restart {units['repmgrd']}",
+    ]

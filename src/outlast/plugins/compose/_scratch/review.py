@@ -1,0 +1,48 @@
+"""Moves the remarks on the containers' files to the files of the user's project."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast.history._review import ReviewItem
+from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
+from outlast.plugins._stack.patches import relative_name
+from outlast.plugins.compose._scratch.running_files import UNITS, VARIABLES
+from outlast.plugins.compose._scratch.tracing import ProjectSources
+
+_STAND_INS: Final = {
+    UNITS: "command",
+    VARIABLES: "variables",
+    VERSIONS_FILE: "images",
+    LIVE_SETTINGS: "dynamic configuration",
+}
+"""What each file stands for that no container has."""
+
+
+def in_project(item: ReviewItem, top: Path, sources: ProjectSources) -> ReviewItem:
+    """Return a remark with the line that it comes from, or else with its container and the path there.
+
+    Args:
+        top: The directory with the containers' files.
+    """
+    file = _by_container(item.file, top)
+    item = replace(item, file=file, summary=_by_container(item.summary, top))
+    container, _, path = file.rpartition(":")
+    for stand_in, meaning in _STAND_INS.items():
+        if path.startswith(stand_in):
+            return replace(
+                item, file=f"the {meaning} of {container}" if container else f"the {meaning}", line=None
+            )
+    rendered = top / container / path.lstrip("/")
+    if container and item.line and rendered.is_file() and (place := sources.place_of(rendered, item.line)):
+        return replace(item, file=relative_name(str(place[0])), line=place[1])
+    return item
+
+
+def _by_container(text: str, top: Path) -> str:
+    """Return a text in which each copied file is named CONTAINER:/PATH."""
+    copied = "|".join(re.escape(f"{name}/") for name in (top, relative_name(str(top))))
+    return re.sub(rf"(?:{copied})(?:([\w-]+)(?=/))?", lambda match: f"{match[1]}:" if match[1] else "", text)
