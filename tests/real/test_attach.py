@@ -5,6 +5,19 @@ from judge.failures import Failure, Step
 from judge.site import HOSTS
 from judge.staging import NAME, Staging
 
+FOUND_OWN_CLUSTER = """
+systemctl stop patroni
+systemd-run --quiet --unit other-etcd etcd --data-dir /run/other-etcd --listen-peer-urls http://127.0.0.1:12380 \\
+  --listen-client-urls http://127.0.0.1:12379 --advertise-client-urls http://127.0.0.1:12379
+sed -i.first 's/hosts: .*/hosts: 127.0.0.1:12379/; s,15/main,15/other,' /etc/patroni/config.yml
+systemctl start patroni
+"""
+RETURN_TO_CLUSTER = """
+systemctl stop patroni other-etcd
+mv /etc/patroni/config.yml.first /etc/patroni/config.yml
+systemctl start patroni
+"""
+
 
 @pytest.mark.xdist_group("plain")
 def test_a_switchover_runs_through_the_entry_point_and_no_password_is_stored(production_of):
@@ -38,6 +51,29 @@ def test_services_that_also_serve_another_cluster_are_found_and_spared(productio
     for step in (Step("process_kill", heal_s=5, process="etcd"), Step("host_power_off", heal_s=5)):
         assert "--allow shared=db1" in staging.drill(Failure("shared", (step,))).json["error"]["hint"]
     assert staging.site.run("db1", "pidof etcd") == etcd_pid
+
+
+@pytest.mark.xdist_group("plain")
+def test_a_member_of_the_dcs_is_spared_while_another_is_down(production_of):
+    staging = Staging(production_of("plain"))
+    staging.attach("faults=all")
+    etcd_pid = staging.site.run("db2", "pidof etcd")
+    with staging.changed("db3", "systemctl stop etcd", "systemctl start etcd"):
+        reply = staging.drill(
+            Failure("quorum", (Step("process_kill", host="db2", heal_s=5, process="etcd"),))
+        )
+    assert "the DCS would lose its quorum, with 2 of its 3 members down (db2, db3)" in str(reply.json)
+    assert staging.site.run("db2", "pidof etcd") == etcd_pid
+
+
+@pytest.mark.xdist_group("plain")
+def test_a_host_of_another_cluster_with_the_same_scope_is_refused(production_of):
+    staging = Staging(production_of("plain"))
+    with staging.changed("db3", FOUND_OWN_CLUSTER, RETURN_TO_CLUSTER):
+        staging.site.wait_for("db3", "curl -sf http://127.0.0.1:8008/primary", "a cluster of its own")
+        access = ("--sudo", "--ssh-config", str(staging.site.directory / "ssh_config"))
+        reply = staging.run("attach", f"ssh://{','.join(HOSTS)}", *access, "--name", "mixed")
+    assert "have the same Patroni scope, but belong to different clusters" in reply.json["error"]["message"]
 
 
 @pytest.mark.xdist_group("repmgr")

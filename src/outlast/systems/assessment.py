@@ -66,8 +66,8 @@ class ObservedSymptom:
     two_writers_s: float | None = None
     causes: tuple[str, ...] = ()
     rto_s: float | None = None
-    _outlasted_failover: bool = field(default=False, kw_only=True)
-    _is_untestable: bool = field(default=False, kw_only=True)
+    _outlasted_failover: bool = False
+    _is_untestable: bool = False
 
 
 @dataclass(frozen=True, slots=True)

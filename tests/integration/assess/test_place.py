@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 from scripted_labs import Happening, report_of
@@ -13,8 +13,10 @@ from outlast.errors import ConfigError
 from outlast.experiments.assess._place import ExcludedFailure, PlaceUnusableError
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+from outlast.history.assessment import FindingKind
 from outlast.report.assessment import document, html
 from outlast.report.assessment.summary import early_end
+from outlast.systems.assessment import ObservedSymptom
 from outlast.systems.registry import system
 
 NAMES = ["network-blip", "primary-power-off", "primary-partition"]
@@ -108,6 +110,24 @@ async def test_a_finding_is_neither_repeated_nor_fixed_where_no_fix_can_be_tried
     assert (assessment.verdict, assessment.recommendation.verified) == ("fail", False)
     assert assessment.findings[0].replay == "again primary-partition"
     assert "on the bench" in html(assessment)
+
+
+@pytest.mark.parametrize(
+    ("causes", "keys"), [((), set()), (("disk-full",), set()), (("leader-key-ttl",), {"patroni.ttl"})]
+)
+def test_a_remedy_that_no_run_will_try_must_treat_the_identified_cause(causes, keys):
+    spec = load_cluster("patroni")
+    (drill,) = (
+        failure.drill for failure in system("patroni").failures(spec) if failure.drill.name == NAMES[1]
+    )
+    symptom = ObservedSymptom(
+        kind=FindingKind.SLOW_RECOVERY, drill=drill, outage_s=40, causes=causes, rto_s=28
+    )
+    assert system("patroni").remedies(spec, symptom)
+    assert not system("patroni").remedies(spec, replace(symptom, _outlasted_failover=True))
+    offered = system("patroni").remedies(spec, replace(symptom, _is_untestable=True))
+    assert {key for remedy in offered for key in remedy.settings if key.endswith("ttl")} == keys
+    assert bool(offered) == bool(keys)
 
 
 @pytest.mark.parametrize("shortens", [False, True])

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
+from outlast.history._review import ReviewItem
+from outlast.plugins.compose._scratch.review import in_project
 from outlast.plugins.compose._scratch.tracing import ProjectSources
 
 RENDERED = (
@@ -57,3 +61,30 @@ def test_a_variable_of_any_name_is_found_through_the_template(tmp_path: Path) ->
 
 def test_a_value_without_a_source_is_not_traced(tmp_path: Path) -> None:
     assert traced(tmp_path, RENDERED.replace("ttl: 30", "ttl: 20"), {"OTHER": "30"}) is None
+
+
+@pytest.mark.parametrize(
+    ("file", "line", "place"),
+    [
+        ("db1/tmp/node.yml", 5, ("start.sh", 6)),
+        ("db1/tmp/node.yml", 6, ("start.sh", 7)),
+        ("db1/etc/of-the-image.cfg", 1, ("db1:/etc/of-the-image.cfg", 1)),
+        ("db1/etc/environment.d/etcd", 1, ("the variables of db1", None)),
+        ("versions.txt", None, ("the images", None)),
+    ],
+)
+def test_a_remark_names_a_place_that_the_user_has(file, line, place, tmp_path, monkeypatch) -> None:
+    project, top = tmp_path / "project", tmp_path / "containers"
+    files = {
+        project / "compose.yml": COMPOSE,
+        project / "start.sh": SCRIPT,
+        top / "db1/tmp/node.yml": RENDERED,
+        top / "db1/etc/of-the-image.cfg": "global\n",
+    }
+    for path, text in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+    monkeypatch.chdir(project)
+    remark = ReviewItem(file=str(top / file), line=line, severity="warning", summary="")
+    moved = in_project(remark, top, ProjectSources([project / "compose.yml"]))
+    assert (moved.file, moved.line) == place

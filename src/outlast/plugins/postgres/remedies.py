@@ -70,8 +70,12 @@ class RemedyCatalog:
             FindingKind.SLOW_RECOVERY: self.for_slow_recovery,
             FindingKind.NEEDLESS_FAILOVER: self.for_needless_failover,
         }[self.symptom.kind]
-        offered = filter(self._treats_cause, candidates()) if self.symptom._is_untestable else candidates()
-        return tuple(self._legal(offered))
+        is_about_data = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
+        if (
+            self.symptom._is_untestable and not is_about_data
+        ):  # the others include guesses, for a run to reject
+            return tuple(self._legal(filter(self._treats_cause, candidates())))
+        return tuple(self._legal(candidates()))
 
     def _treats_cause(self, remedy: Remedy) -> bool:
         """Return whether a remedy changes a setting that the rule of an identified cause names."""
