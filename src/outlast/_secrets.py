@@ -97,7 +97,7 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
     A given secret that is very short or resembles an ordinary word is hidden only where the line identifies
     it as a secret, as in ``password=``.
     """
-    text = without(text, (one for one in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", one)))
+    text = without(text, (secret for secret in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", secret)))
     redactor = _Redactor()
     return "".join(
         redactor.text(line) if _LOGGED_SECRET.search(line) else line for line in text.splitlines(True)
@@ -134,7 +134,8 @@ class _Redactor:
             return {name: self.value(item, str(name)) for name, item in value.items()}
         if isinstance(value, list | tuple):  # in an argument list, an option is the key of the next item
             names = [
-                one if isinstance(one, str) and re.fullmatch(r"--[\w-]+|-u", one) else key for one in value
+                word if isinstance(word, str) and re.fullmatch(r"--[\w-]+|-u", word) else key
+                for word in value
             ]
             return [self.value(item, name) for name, item in zip([key, *names], value, strict=False)]
         is_named = _SECRET_KEY.search(key) and not _OTHER_KEY.search(key) and not key.startswith("--no-")

@@ -172,7 +172,11 @@ def aliases_on(cluster: ClusterHandle) -> set[str]:
     if isinstance(cluster, OwnCluster):
         ports = [published.port for published in cluster.running.lab.published.values()]
         known |= {(host, port) for host in ("127.0.0.1", "localhost") for port in ports}
-    return {one.alias for one in postgres_connections() if _first_address(one.settings_dict) in known}
+    return {
+        connection.alias
+        for connection in postgres_connections()
+        if _first_address(connection.settings_dict) in known
+    }
 
 
 def _first_address(settings: dict[str, Any]) -> tuple[str, int]:

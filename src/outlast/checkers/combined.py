@@ -33,14 +33,21 @@ class Combined:
         found = {label: part.check(history, deadline) for label, part in self.parts.items()}
         verdict = worst(finding.verdict for finding in found.values())
         ordered = sorted(
-            found.values(), key=lambda one: (one.verdict is not verdict, one.value is None, one.margin or 0.0)
+            found.values(),
+            key=lambda finding: (
+                finding.verdict is not verdict,
+                finding.value is None,
+                finding.margin or 0.0,
+            ),
         )
         combined = replace(
             ordered[0],
             summary="; ".join(f"{label}: {finding.summary}" for label, finding in found.items()),
             anomalies=dict(sum((Counter(finding.anomalies) for finding in ordered), Counter[str]())),
             evidence=tuple(piece for finding in ordered for piece in finding.evidence),
-            omitted=sum(omitted_cases(one.omitted, one.anomalies, one.evidence) for one in ordered),
+            omitted=sum(
+                omitted_cases(finding.omitted, finding.anomalies, finding.evidence) for finding in ordered
+            ),
         )
         values = [finding.value for finding in ordered if isinstance(finding.value, int | float)]
         if not self.add_up or not values:

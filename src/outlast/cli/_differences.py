@@ -23,7 +23,7 @@ accept_option = click.option(
 
 def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
     """Print each decisive difference as a warning."""
-    for line in described(dict.fromkeys(one for spec in specs for one in spec.differences)):
+    for line in described(dict.fromkeys(difference for spec in specs for difference in spec.differences)):
         warn(line)
 
 

@@ -41,7 +41,7 @@ class DataConsole(Console):
     """The console for stdout. It prints tables without trailing spaces."""
 
     def print(self, *objects: Any, **style: Any) -> None:
-        super().print(*(_Unpadded(one) if isinstance(one, Table) else one for one in objects), **style)
+        super().print(*(_Unpadded(item) if isinstance(item, Table) else item for item in objects), **style)
 
 
 class LogConsole(Console):

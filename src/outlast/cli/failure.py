@@ -53,7 +53,9 @@ def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
     if isinstance(error, click.ClickException):
         return _usage(error), USAGE
     if isinstance(error, OutlastError):
-        public = next(one for one in type(error).__mro__ if not one.__name__.startswith("_"))
+        public = next(
+            error_class for error_class in type(error).__mro__ if not error_class.__name__.startswith("_")
+        )
         kind = public.__name__.removesuffix("Error").lower()
         file, key, line = (getattr(error, name, None) for name in ("file", "key", "line"))
         return CommandFailure(kind, error.message, file, key, line, error.hint), error.exit_code

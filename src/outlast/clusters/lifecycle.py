@@ -237,7 +237,9 @@ async def bring_up(
         if passwords:
             credentials.choose(folder, passwords)
         if spec.tls:
-            Authority(one.address for one in spec.services if SERVICES[one.kind].relays_tls).save(folder)
+            Authority(service.address for service in spec.services if SERVICES[service.kind].relays_tls).save(
+                folder
+            )
         write_spec(folder, spec)
         async with failing_on_exit(folder, spec):
             cluster = await kind.deploy(lab, spec, progress)

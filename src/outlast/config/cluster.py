@@ -325,7 +325,7 @@ class ClusterSpec(Sectioned):
 
     def __post_init__(self) -> None:
         located = self._located()
-        _check_names([one for one in located if one[0][0] != "dcs" or not _has_user_hosts(self.system)])
+        _check_names([entry for entry in located if entry[0][0] != "dcs" or not _has_user_hosts(self.system)])
         _check_roles(self.nodes)
         _check_sync(self)
         check_zones(self.zones, self.links, [member.name for member in self.members()])

@@ -299,8 +299,10 @@ def _zones(preset: ClusterSpec, spec: ClusterSpec) -> dict[str, list[str]]:
     zones: dict[str, list[str]] = {zone: [] for zone in preset.zones}
     zone_of = {name: zone for zone, names in preset.zones.items() for name in names}
     for group in _GROUPS:
-        before = {one.name: zone_of[one.name] for one in getattr(preset, group) if one.name in zone_of}
-        names = [one.name for one in getattr(spec, group)]
+        before = {
+            member.name: zone_of[member.name] for member in getattr(preset, group) if member.name in zone_of
+        }
+        names = [member.name for member in getattr(spec, group)]
         kept = before if before.keys() <= set(names) else {}
         next_zone = cycle(dict.fromkeys(before.values()))
         for name in names if before else ():

@@ -61,7 +61,7 @@ def with_overrides_first(document: Document, written: Document, overrides: Seque
         overrides: The ``key=value`` strings that were applied.
     """
     parsed = [parse_override(text) for text in overrides]
-    if written.data.get("until") != "recovered" or any(one.path[0] == "until" for one in parsed):
+    if written.data.get("until") != "recovered" or any(override.path[0] == "until" for override in parsed):
         return document
     for override in parsed:
         if _needs_full_duration(override, document, written):

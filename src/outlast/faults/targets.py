@@ -28,8 +28,8 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
         ClusterError: No such host exists at the moment. For example, there is no primary during an election.
     """
     hosts: list[str] = []
-    for one in split_targets(target):
-        hosts += await _resolve_one(one, cluster, rng, hosts)
+    for part in split_targets(target):
+        hosts += await _resolve_one(part, cluster, rng, hosts)
     return tuple(dict.fromkeys(hosts))
 
 

@@ -78,10 +78,12 @@ def described(differences: Iterable[LabDifference], *, decisive: bool = True) ->
     A difference that occurs in several places gets one line, which lists the places.
     """
     places: dict[str, list[str]] = {}
-    for one in differences:
-        if one.decisive == decisive:
-            text = one.lab if one.yours == ENTIRE_FILE else f"{one.yours}: {one.lab}"
-            places.setdefault(text, []).append(one.place)
+    for difference in differences:
+        if difference.decisive == decisive:
+            text = (
+                difference.lab if difference.yours == ENTIRE_FILE else f"{difference.yours}: {difference.lab}"
+            )
+            places.setdefault(text, []).append(difference.place)
     return [
         f"{', '.join(at[:_PLACES_MAX])}{', …' if at[_PLACES_MAX:] else ''}: {text}"
         for text, at in places.items()

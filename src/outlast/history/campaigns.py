@@ -233,4 +233,6 @@ def _schema() -> Schema:
         "str": DataType.string(),
         "bool": DataType.bool(),
     }
-    return Schema([Field(one.name, kinds[str(one.type).partition(" ")[0]]) for one in fields(CampaignRun)])
+    return Schema(
+        [Field(column.name, kinds[str(column.type).partition(" ")[0]]) for column in fields(CampaignRun)]
+    )

@@ -108,7 +108,9 @@ def save_run(folder: Path, history: History, document: RunDocument) -> None:
         if history.changes:
             write_atomic(folder / CHANGES_FILE, "".join(map(event_line, history.changes)))
         if history.connections:
-            write_atomic(folder / CONNECTIONS_FILE, "".join(one.line() for one in history.connections))
+            write_atomic(
+                folder / CONNECTIONS_FILE, "".join(attempt.line() for attempt in history.connections)
+            )
         _write_json(folder / _RUN_FILE, _to_json(history, document))
         shutil.rmtree(folder / RECORDINGS, ignore_errors=True)
     except OSError as error:

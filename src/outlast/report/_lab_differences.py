@@ -28,7 +28,7 @@ def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: 
         out.heading("Differences from your files that can change the result")
     for line in lines:
         out.prose(line, lead=("   - ", "yellow"))
-    shown = [one for one in differences if not brief or one.yours == FAILING_ARCHIVER]
+    shown = [difference for difference in differences if not brief or difference.yours == FAILING_ARCHIVER]
     if others := described(shown, decisive=False):
         out.heading("What else the lab supplied or changed")
         for line in others:
@@ -53,14 +53,21 @@ def run_entries(
     the fields of both kinds.
     """
     entries = [
-        one.to_document()
-        | {"program": "import", "setting": one.yours, "value": one.lab, "default": None}
-        | {"stated": False, "affects_failover": one.decisive}
-        for one in from_files
+        difference.to_document()
+        | {"program": "import", "setting": difference.yours, "value": difference.lab, "default": None}
+        | {"stated": False, "affects_failover": difference.decisive}
+        for difference in from_files
     ]
     entries += [
-        {"file": None, "line": None, "yours": None, "lab": one.value, "decisive": False, **one.to_document()}
-        for one in from_defaults or ()
+        {
+            "file": None,
+            "line": None,
+            "yours": None,
+            "lab": difference.value,
+            "decisive": False,
+            **difference.to_document(),
+        }
+        for difference in from_defaults or ()
     ]
     return None if from_defaults is None and not entries else entries
 

@@ -38,13 +38,15 @@ class ProgramReport(Documented):
         if not history.programs:
             return None
         counts = [CommitCounts.of(history, record) for record in history.programs if record.is_measured]
-        gap = next((one.details for check in checks for one in check.evidence if RECOVERY in one.details), {})
+        gap = next(
+            (piece.details for check in checks for piece in check.evidence if RECOVERY in piece.details), {}
+        )
         late_s = gap.get(RECOVERED_AFTER)
         return cls(
-            sum(one.committed for one in counts) if counts else None,
-            sum(one.lost for one in counts) if counts and history.final else None,
-            sum(one.uncertain for one in counts) if counts and history.final else None,
-            {table: count for one in counts for table, count in one.tables.items()},
+            sum(counted.committed for counted in counts) if counts else None,
+            sum(counted.lost for counted in counts) if counts and history.final else None,
+            sum(counted.uncertain for counted in counts) if counts and history.final else None,
+            {table: count for counted in counts for table, count in counted.tables.items()},
             tuple(dict.fromkeys(text for record in history.programs for text in record.unchecked)),
             str(gap[RECOVERY]) if gap else None,
             late_s if isinstance(late_s, int | float) else None,

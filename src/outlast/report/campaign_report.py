@@ -89,11 +89,13 @@ class OutageSpread:
         """Return the JSON form, which includes each quantile's confidence interval."""
         found = self.quantiles.items()
         return {
-            **{name: round(one.value, 3) for name, one in found},
+            **{name: round(estimate.value, 3) for name, estimate in found},
             "min": self.min,
             "max": self.max,
             "ecdf": [list(step) for step in self.ecdf],
-            "intervals": {name: [round(one.low, 3), round(one.high, 3)] for name, one in found},
+            "intervals": {
+                name: [round(estimate.low, 3), round(estimate.high, 3)] for name, estimate in found
+            },
         }
 
 

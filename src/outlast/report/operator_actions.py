@@ -42,6 +42,6 @@ class OperatorReport(Documented):
 def action_reports(history: History) -> tuple[ActionReport, ...]:
     """Return a run's operator actions in order of time."""
     return tuple(
-        ActionReport(round(seconds_in(history, one.at_ns), 3), one.action, one.node, one.detail)
-        for one in history.operator_actions
+        ActionReport(round(seconds_in(history, action.at_ns), 3), action.action, action.node, action.detail)
+        for action in history.operator_actions
     )

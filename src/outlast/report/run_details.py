@@ -50,7 +50,7 @@ def fault_line(fault: FaultReport) -> str:
 
 def operator_lines(run: RunReport) -> list[str]:
     """Return lines about Outlast's own operator actions, which the verdict alone would not reveal."""
-    lines = [f"at {one.at_s:.1f} s, {one.summary}" for one in run.operator.actions]
+    lines = [f"at {action.at_s:.1f} s, {action.summary}" for action in run.operator.actions]
     return lines + [f"turned off: {', '.join(run.operator.off)}"] * bool(run.operator.off)
 
 
@@ -118,7 +118,7 @@ def _workload(out: Lines, run: RunReport) -> None:
     for number, refusal in enumerate(run.refused[:REFUSALS_MAX]):
         out.field("" if number else "Errors", _refusal(refusal))
     if rest := run.refused[REFUSALS_MAX:]:
-        out.field("", f"and {plural(sum(one.ops for one in rest), 'operation')} with other errors")
+        out.field("", f"and {plural(sum(group.ops for group in rest), 'operation')} with other errors")
 
 
 def _refusal(refusal: Refusal) -> str:

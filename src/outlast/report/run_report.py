@@ -284,7 +284,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
     ops = history.ops
     counted = _counted_once(ops)
     counts = {outcome: int((ops.outcome_is(outcome) & counted).sum()) for outcome in Outcome}
-    reported = with_function(ops, *(one.workload for one in history.programs if one.is_measured))
+    reported = with_function(ops, *(program.workload for program in history.programs if program.is_measured))
     checks = tuple(CheckResult.from_document(finding) for finding in document.findings)
     by_name = {check.name: check for check in checks}
     outage_s, gap = _workload_outage(by_name.get("outage"))
@@ -353,7 +353,9 @@ def _lost_direct(check: CheckResult | None, history: History) -> Number | None:
     if check is None or check.value is None:
         return None
     counts = [
-        _number(one.details["lost_direct"]) or 0 for one in check.evidence if "lost_direct" in one.details
+        _number(piece.details["lost_direct"]) or 0
+        for piece in check.evidence
+        if "lost_direct" in piece.details
     ]
     return None if check.value and history.ops.probes and not counts else sum(counts)
 

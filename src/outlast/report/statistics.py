@@ -115,11 +115,13 @@ def compare_rates(count: int, total: int, other: int, other_total: int) -> Compa
     p = min(1.0, sum(math.exp(way) for way in ways if way <= here + math.log(_TIE)))
     if not total or not other_total:
         return Comparison(1.0, None)
-    one, two = count / total, other / other_total
-    apart, mean = abs(one - two), (one + two) / 2
+    first_rate, second_rate = count / total, other / other_total
+    apart, mean = abs(first_rate - second_rate), (first_rate + second_rate) / 2
     if apart == 0:
         return Comparison(p, None)
-    spread = _Z * math.sqrt(2 * mean * (1 - mean)) + _Z_POWER * math.sqrt(one * (1 - one) + two * (1 - two))
+    spread = _Z * math.sqrt(2 * mean * (1 - mean)) + _Z_POWER * math.sqrt(
+        first_rate * (1 - first_rate) + second_rate * (1 - second_rate)
+    )
     needed = (spread / apart) ** 2
     needed *= (1 + math.sqrt(1 + 4 / (needed * apart))) ** 2 / 4
     return _decided(p, needed, total, other_total)

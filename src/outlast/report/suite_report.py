@@ -109,7 +109,7 @@ class SuiteReport:
     def lab_differences(self) -> tuple[LabDifference, ...]:
         """How the labs of its tests differed from the imported files."""
         ran = (member for member in self.members if not isinstance(member, SkippedReport))
-        return tuple(dict.fromkeys(one for member in ran for one in member.lab_differences))
+        return tuple(dict.fromkeys(difference for member in ran for difference in member.lab_differences))
 
     def to_document(self) -> dict[str, JSON]:
         """Return the document that ``outlast suite --json`` prints."""

@@ -134,7 +134,9 @@ def _problems(checks: Sequence[CheckResult]) -> list[CheckResult]:
     problems = [check for check in checks if check.verdict is not Verdict.PASS]
     deciding = worst(check.verdict for check in problems)
     ranks = {name: rank for rank, name in enumerate(_WORST_CHECKS_FIRST)} if deciding is Verdict.FAIL else {}
-    return sorted(problems, key=lambda one: (one.verdict is not deciding, ranks.get(one.name, len(ranks))))
+    return sorted(
+        problems, key=lambda check: (check.verdict is not deciding, ranks.get(check.name, len(ranks)))
+    )
 
 
 def _headline(run: RunReport, problems: Sequence[CheckResult], own: Sequence[CheckResult]) -> str:
@@ -359,12 +361,12 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
         explanation = _explanation(run, checks)
         suggestions = tuple(
             replace(
-                one,
-                advice=_once(one.advice, printed, "suggestion"),
-                cost=_once(one.cost, printed, "cost"),
-                risk=_once(one.risk, printed, "risk"),
+                suggestion,
+                advice=_once(suggestion.advice, printed, "suggestion"),
+                cost=_once(suggestion.cost, printed, "cost"),
+                risk=_once(suggestion.risk, printed, "risk"),
             )
-            for one in explanation.suggestions
+            for suggestion in explanation.suggestions
         )
         explanations.append(replace(explanation, suggestions=suggestions))
     return tuple(explanations)

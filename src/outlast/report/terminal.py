@@ -45,10 +45,10 @@ def print_verdict(console: Console, run: RunReport, reference: str = "") -> None
     out, summary = Lines(console), summarize(run)
     _overview(out, run, summary)
     faults = [
-        f"{one.fault} on {', '.join(one.targets)} did not take effect: {one.evidence}"
-        if one.effective is False and not one.ending
-        else fault_line(one)
-        for one in run.faults
+        f"{fault.fault} on {', '.join(fault.targets)} did not take effect: {fault.evidence}"
+        if fault.effective is False and not fault.ending
+        else fault_line(fault)
+        for fault in run.faults
     ]
     if len(faults) > FAULTS_MAX:
         kinds = dict.fromkeys(fault.fault for fault in run.faults)
@@ -120,7 +120,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
 
 def print_suite_verdict(console: Console, suite: SuiteReport) -> None:
     """Print the verdict of a suite, below the lines of its tests."""
-    counts = Counter(one.verdict for one in suite.members if not isinstance(one, SkippedReport))
+    counts = Counter(member.verdict for member in suite.members if not isinstance(member, SkippedReport))
     parts = [f"{counts[Verdict.PASS]:,} of {plural(suite.ran, 'test')} passed"]
     parts += [f"{counts[verdict]:,} {word}" for verdict, word in _COUNTED.items() if counts[verdict]]
     out = Lines(console, indent=0, label_width=8)

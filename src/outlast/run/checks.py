@@ -178,7 +178,9 @@ def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
 
 def _applies(check: CheckDefinition, workloads: Sequence[Workload]) -> bool:
     """Return whether a drill-wide check applies. It does not if every workload excludes its limit."""
-    return not workloads or any(check.key not in getattr(one, "unjudged_limits", ()) for one in workloads)
+    return not workloads or any(
+        check.key not in getattr(workload, "unjudged_limits", ()) for workload in workloads
+    )
 
 
 def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefinition]:

@@ -146,11 +146,17 @@ class ClusterSubject(Subject):
         Nothing is marked if the drill has operator actions of its own or limits the time to rejoin.
         """
         drill, awaits_operator = self.prepared.drill, getattr(self.cluster, "_awaits_operator", None)
-        if awaits_operator is None or "rejoin_s" in drill.checks or any(one.action for one in drill.timeline):
+        if (
+            awaits_operator is None
+            or "rejoin_s" in drill.checks
+            or any(entry.action for entry in drill.timeline)
+        ):
             return tuple(faults)
         hit = {name for fault in faults if not fault.permanent for name in fault.targets}
         down = {
-            one.name for one in self.cluster.spec.nodes if one.name in hit and await awaits_operator(one.name)
+            node.name
+            for node in self.cluster.spec.nodes
+            if node.name in hit and await awaits_operator(node.name)
         }
         return tuple(replace(fault, left_down=tuple(sorted(down & set(fault.targets)))) for fault in faults)
 

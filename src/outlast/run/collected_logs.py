@@ -40,9 +40,9 @@ async def collect_logs(
             found = _around_faults(found, most, faults)
         return [
             RunLogEntry(
-                round(seconds_between(start_ns, one.at_ns), 3), one.node, one.log, one.text, one.times
+                round(seconds_between(start_ns, line.at_ns), 3), line.node, line.log, line.text, line.times
             )
-            for one in found
+            for line in found
         ]
 
     lines: list[RunLogEntry] = []
@@ -62,13 +62,15 @@ def _around_faults(found: Sequence[Said], most: int, faults: Sequence[FaultRecor
     """
     moments_ns = [at_ns for fault in faults for at_ns in (fault.started_ns, fault.healing_ns) if at_ns]
     moments_ns = moments_ns or [found[-1].at_ns]
-    nearest = sorted(found, key=lambda one: min(abs(one.at_ns - at_ns) for at_ns in moments_ns))
-    return sorted(nearest[:most], key=lambda one: one.at_ns)
+    nearest = sorted(found, key=lambda line: min(abs(line.at_ns - at_ns) for at_ns in moments_ns))
+    return sorted(nearest[:most], key=lambda line: line.at_ns)
 
 
 def _store_events(events: Sequence[RunLogEntry], place: Path) -> None:
     if events:
-        text = "".join(f"{one.at_s:.1f} s {one.node} {one.source}: {one.counted_text}\n" for one in events)
+        text = "".join(
+            f"{event.at_s:.1f} s {event.node} {event.source}: {event.counted_text}\n" for event in events
+        )
         with contextlib.suppress(OSError):  # the run's document has them too
             place.mkdir(exist_ok=True, mode=0o700)
             (place / EVENTS_FILE).write_text(text, encoding="utf-8")

@@ -191,7 +191,8 @@ async def conclude(
             "relink_s": model.relink_s,
             "fails_over": model.fails_over,
             DIFFERENCES: [
-                one.to_document() for one in await asyncio.to_thread(differences, cluster, prepared)
+                difference.to_document()
+                for difference in await asyncio.to_thread(differences, cluster, prepared)
             ],
             **logs,
         },
@@ -355,7 +356,9 @@ def judge_again(
         # Earlier releases did not record what the default checks of a program need.
         stored = {finding["name"] for finding in document.findings}
         checkers = tuple(
-            one for one in checkers if one.name in stored or definition_of(one.name).key in drill.checks
+            checker
+            for checker in checkers
+            if checker.name in stored or definition_of(checker.name).key in drill.checks
         )
     findings = [
         _run_until(checker, history, deadline) for checker in _applicable(checkers, history, drill.checks)

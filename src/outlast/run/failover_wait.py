@@ -37,7 +37,7 @@ async def new_primary(
             if (
                 not latest
                 or now_ns() >= ask_ns
-                or any(one.role == "primary" and one.node not in old for one in latest)
+                or any(sample.role == "primary" and sample.node not in old for sample in latest)
             ):
                 ask_ns = deadline_ns(ASK_EVERY_S)
                 primary = await cluster.primary()

@@ -180,7 +180,9 @@ class Injections:
         """Raise NotHealedError if an injection is still open."""
         if left := [self.record(opened) for opened in self._open]:
             raise journal.NotHealedError(
-                "; ".join(f"{one.fault} on {', '.join(one.targets)}: {one.evidence}" for one in left),
+                "; ".join(
+                    f"{record.fault} on {', '.join(record.targets)}: {record.evidence}" for record in left
+                ),
                 hint=f"run 'outlast heal --lab {self._cluster.lab.name}'",
             )
 
@@ -195,7 +197,7 @@ class Injections:
         async def skip() -> None:
             skips.extend(await skip_detection(self._cluster, opened.fault, opened.injection.targets))
             if skips:
-                noted: JSON = [one.to_document() for one in skips]
+                noted: JSON = [skip.to_document() for skip in skips]
                 self._update(opened, details={**self.records[opened.place].details, FAST_FORWARD: noted})
                 self._say("; ".join(map(str, skips)))
 
@@ -377,7 +379,7 @@ class Injections:
         """
         await asyncio.sleep(opened.fault.probe_s)
         if not any(
-            set(one.targets) & set(opened.injection.targets) for one in self.records[opened.place + 1 :]
+            set(later.targets) & set(opened.injection.targets) for later in self.records[opened.place + 1 :]
         ):
             await self._prove(opened, once=True)
 

@@ -222,13 +222,17 @@ class Load:
             await self._spawn(context.host, workload, spec.name, configs)
             return
         writers = [
-            one for one in configs if has_writes(workload) and not one.reads_only and not _is_probe(one)
+            config
+            for config in configs
+            if has_writes(workload) and not config.reads_only and not _is_probe(config)
         ]
         if writers and self._connections is None and isinstance(workload, _ProbesConnections):
             configs[configs.index(writers[0])] = await workload._with_connection_probe(context, spec, writers)
             self._connections = ConnectionWatch(context.folder)
         host, forks = context.host, False
-        is_plain = workload.worker_module == Workload.worker_module and not any(one.argv for one in configs)
+        is_plain = workload.worker_module == Workload.worker_module and not any(
+            config.argv for config in configs
+        )
         has_successors = len(configs) > 1 or SAVES_CPU.get()  # an assessment's next drill may get this lab
         if has_successors and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
             await host._preload([workload.worker_module, *workload._worker_imports])
@@ -302,7 +306,9 @@ class Load:
         The pinned client that gets one is connected to the primary. Its session must be open before the first
         fault, because the fault may block new connections.
         """
-        probes = {one.config.name: one.config.workload for one in self._workers if _is_probe(one.config)}
+        probes = {
+            worker.config.name: worker.config.workload for worker in self._workers if _is_probe(worker.config)
+        }
         deadline = scaled_deadline_ns(PROBES_TIMEOUT_S)
         while now_ns() < deadline:
             acked = {probes.get(counts.worker) for counts in live_counts(self._ops_folder) if counts.ok}

@@ -119,12 +119,14 @@ def what_was_said(
             groups = LineGroups(breaks_ns)
             for at_ns, text, is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns):
                 log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
-                if (is_timed and notable.search(text)) or any(one.search(text) for one in wanted[log]):
+                if (is_timed and notable.search(text)) or any(
+                    pattern.search(text) for pattern in wanted[log]
+                ):
                     groups.add(Said(at_ns - wall_ns, member.name, log, text))
             lines = groups.lines()
             for log in {name, _POSTGRESQL}:
-                for one in wanted[log]:
-                    found = [line for line in lines if line.log == log and one.search(line.text)]
+                for expression in wanted[log]:
+                    found = [line for line in lines if line.log == log and expression.search(line.text)]
                     decisive |= dict.fromkeys(found[: DECISIVE_MAX // 2] + found[-DECISIVE_MAX // 2 :])
             others += [line for line in lines if line not in decisive]
     kept = sorted(others, key=lambda line: line.at_ns)[:SAID_MAX]

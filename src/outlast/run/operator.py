@@ -16,7 +16,9 @@ from outlast.systems.service import SERVICES
 def script_folders(cluster: Cluster) -> list[Path]:
     """Return the directories from which Outlast, and its scripts on service hosts, read a run's restrictions."""
     hosts = cluster.lab.hosts
-    names = (one.name for one in cluster.spec.services if SERVICES[one.kind].runs_operator_scripts)
+    names = (
+        service.name for service in cluster.spec.services if SERVICES[service.kind].runs_operator_scripts
+    )
     return [cluster.lab.folder, *(hosts[name].folder for name in names if name in hosts)]
 
 

@@ -76,4 +76,4 @@ class HasSealedHosts(HasEntryHost, Protocol):
 
 def entry_ports(lab: Lab) -> list[int]:
     """Return the ports of 127.0.0.1 that lead to the cluster's own entry point, if it has one."""
-    return [one.port for name, one in lab.published.items() if name.startswith(ENTRY_PORT)]
+    return [published.port for name, published in lab.published.items() if name.startswith(ENTRY_PORT)]

@@ -125,5 +125,8 @@ def recorded(folders: Iterable[Path], since_ns: int) -> tuple[OperatorAction, ..
                     actions.append(OperatorAction(**json.loads(line)))
     until_ns = now_ns()  # a later time is from before the machine's last boot
     return tuple(
-        sorted((one for one in actions if since_ns <= one.at_ns <= until_ns), key=lambda one: one.at_ns)
+        sorted(
+            (action for action in actions if since_ns <= action.at_ns <= until_ns),
+            key=lambda action: action.at_ns,
+        )
     )

@@ -74,8 +74,14 @@ class ProgramOutage(Outage):
                 gaps = []
             gaps += [overall, *stalled.values()]
             tables = list(stalled)
-        verdict = worst(one.finding.verdict for one in gaps)
-        gap = max(gaps, key=lambda one: (one.finding.verdict is verdict, one.end_ns - one.start_ns))
+        verdict = worst(candidate.finding.verdict for candidate in gaps)
+        gap = max(
+            gaps,
+            key=lambda candidate: (
+                candidate.finding.verdict is verdict,
+                candidate.end_ns - candidate.start_ns,
+            ),
+        )
         # Each fault can explain two long pauses. Any other is the program's own, for example between bursts.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
         pause_s = max(_pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults)) / NS_PER_S
@@ -116,7 +122,7 @@ class ProgramOutage(Outage):
             if overall.ended and _is_steady(history, times := ops.complete_ns[served]):
                 gap = self._gap(history, function, served)
                 margin_ns = max(_IDLE_NS, 5 * _pause_ns(np.sort(times)))
-                is_of_fault = any(abs(gap.start_ns - one.started_ns) < _IDLE_NS for one in history.faults)
+                is_of_fault = any(abs(gap.start_ns - fault.started_ns) < _IDLE_NS for fault in history.faults)
                 is_longer = gap.end_ns - gap.start_ns > overall.end_ns - overall.start_ns + margin_ns
                 if is_longer and (is_of_fault or abs(gap.start_ns - overall.start_ns) < _IDLE_NS):
                     yield table, gap
@@ -202,7 +208,7 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
     fault_ns = min(fault.started_ns for fault in history.faults)
     idle_ns = fault_ns - int(work_ns[work_ns <= fault_ns].max(initial=history.start_ns))
     if (exit_ns := _exit_ns(history)) and max(exit_ns, work_ns[-1]) < max(
-        one.started_ns for one in history.faults
+        fault.started_ns for fault in history.faults
     ):
         return (
             f"your program finished at {seconds_in(history, exit_ns):.1f} s, before a fault was injected; give it more "
@@ -238,7 +244,9 @@ def _while_running(history: History, work_ns: I64) -> History:
 
 def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int | None:
     """Return when the cluster's own downtime within a gap ended, or None if it is not known to have ended."""
-    times = record.writable_ns or [one.end_ns for one in history.connections if one.outcome == "committed"]
+    times = record.writable_ns or [
+        attempt.end_ns for attempt in history.connections if attempt.outcome == "committed"
+    ]
     if not times or (times[-1] < gap.end_ns - _IDLE_NS):
         return None
     pauses = [

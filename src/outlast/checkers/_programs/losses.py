@@ -212,7 +212,7 @@ class SqlChecks:
             return no_final_read(self.name)
         verdict = worst(verdict for verdict, _ in results)
         summary = "; ".join(
-            text for one, text in results if one is not Verdict.PASS or verdict is Verdict.PASS
+            text for outcome, text in results if outcome is not Verdict.PASS or verdict is Verdict.PASS
         )
         finding = Finding(self.name, verdict, summary)
         if verdict is not Verdict.FAIL:
@@ -242,10 +242,13 @@ class SqlChecks:
                     "" if ids.acked else " (the program reported no IDs, so missing ones were not checked)"
                 )
                 yield Verdict.PASS, f"no duplicates among {plural(ids.stored, 'stored ID')}{caveat}"
-        for one in record.invariants:
-            if one.holds is None:
-                yield Verdict.UNKNOWN, f'the invariant "{one.name}" could not be checked: {one.reason}'
-            elif one.holds:
-                yield Verdict.PASS, f'the invariant "{one.name}" holds'
+        for invariant in record.invariants:
+            if invariant.holds is None:
+                yield (
+                    Verdict.UNKNOWN,
+                    f'the invariant "{invariant.name}" could not be checked: {invariant.reason}',
+                )
+            elif invariant.holds:
+                yield Verdict.PASS, f'the invariant "{invariant.name}" holds'
             else:
-                yield Verdict.FAIL, f'the invariant "{one.name}" does not hold: {one.reason}'
+                yield Verdict.FAIL, f'the invariant "{invariant.name}" does not hold: {invariant.reason}'

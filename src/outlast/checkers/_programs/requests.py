@@ -13,7 +13,9 @@ from outlast.history.history import History
 
 def record_of(history: History, workload: str) -> ProgramRecord:
     """Return a program's record. It is empty for runs from releases that measured nothing on the servers."""
-    return next((one for one in history.programs if one.workload == workload), ProgramRecord(workload))
+    return next(
+        (program for program in history.programs if program.workload == workload), ProgramRecord(workload)
+    )
 
 
 @dataclass(frozen=True, slots=True)

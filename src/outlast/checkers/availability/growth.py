@@ -129,10 +129,10 @@ class Growth:
             return Finding(self.name, Verdict.UNKNOWN, said, limit=self.limit)
         by_node |= {seen.node: by_node[seen.node] for seen in history.observations if seen.source == "node"}
         judged = [self._judge(node, samples) for node, samples in by_node.items()]
-        judged.sort(key=lambda one: -math.inf if one[1] is None else one[1], reverse=True)
-        verdict = worst(one[0] for one in judged)
-        judged.sort(key=lambda one: one[0] is not verdict)
-        evidence = [one[2] for one in judged]
+        judged.sort(key=lambda entry: -math.inf if entry[1] is None else entry[1], reverse=True)
+        verdict = worst(entry[0] for entry in judged)
+        judged.sort(key=lambda entry: entry[0] is not verdict)
+        evidence = [entry[2] for entry in judged]
         if own and self.resource == "memory":
             evidence.append(self._judge("Outlast's own process (not checked)", own)[2])
         summary = evidence[0].message

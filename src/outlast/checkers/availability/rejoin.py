@@ -101,10 +101,14 @@ def operator_help(history: History, nodes: Collection[str]) -> str:
     """Return a summary clause that lists the operator actions that brought these nodes back, or "" if there
     were none.
     """
-    actions = [one for one in history.operator_actions if one.node in nodes and one.action in _REJOIN_ACTIONS]
+    actions = [
+        action
+        for action in history.operator_actions
+        if action.node in nodes and action.action in _REJOIN_ACTIONS
+    ]
     listed = [
-        f"{one.action} on {one.node} at {seconds_in(history, one.at_ns):.1f} s"
-        for one in actions[:HELP_SHOWN]
+        f"{action.action} on {action.node} at {seconds_in(history, action.at_ns):.1f} s"
+        for action in actions[:HELP_SHOWN]
     ]
     more = [f"{len(actions) - HELP_SHOWN} more"] if len(actions) > HELP_SHOWN else []
     return ", ".join(listed + more)

@@ -171,7 +171,7 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
     known = set()
     for line in sorted(history.said, key=lambda line: line.at_ns):
         text = re.sub(r"\d+", "", line.text)
-        is_in_time = any(one.start_ns - TRAIL_NS <= line.at_ns <= one.end_ns for one in symptoms)
+        is_in_time = any(symptom.start_ns - TRAIL_NS <= line.at_ns <= symptom.end_ns for symptom in symptoms)
         if is_in_time and text not in known and _SEVERE.search(text) and not _ROUTINE.search(text):
             known.add(text)
             yield line

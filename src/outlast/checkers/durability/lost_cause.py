@@ -62,7 +62,9 @@ class LostCause:
                     times, values = self._durability.setdefault(node, ([], []))
                     times.append(seen.at_ns)
                     values.append(seen)
-        self._power_lost_ns = max((one.at_ns for one in history.faults if one.fault == POWER_LOSS), default=0)
+        self._power_lost_ns = max(
+            (fault.at_ns for fault in history.faults if fault.fault == POWER_LOSS), default=0
+        )
 
     def of(self, op: int) -> str:
         """Return why the operation at this index was lost, as a key of ``CAUSES``."""
@@ -86,8 +88,8 @@ class LostCause:
         """Return whether a fault hit the node that served an operation, after the operation completed."""
         ops = self._history.ops
         return any(
-            ops.node_name(op) in one.targets and one.at_ns >= int(ops.complete_ns[op])
-            for one in self._history.faults
+            ops.node_name(op) in fault.targets and fault.at_ns >= int(ops.complete_ns[op])
+            for fault in self._history.faults
         )
 
     def _all_lost_power(self, op: int) -> bool:
@@ -95,8 +97,8 @@ class LostCause:
         nodes = {seen.node for seen in self._history.observations if seen.source == "node"}
         ended_ns = int(self._history.ops.complete_ns[op])
         return bool(nodes) and any(
-            one.fault == POWER_LOSS and one.at_ns >= ended_ns and nodes <= {*one.targets}
-            for one in self._history.faults
+            fault.fault == POWER_LOSS and fault.at_ns >= ended_ns and nodes <= {*fault.targets}
+            for fault in self._history.faults
         )
 
     def _served(self, op: int) -> NodeObservation | None:

@@ -128,11 +128,11 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
 def _crossed(stays: Stays, pile: I64) -> Violation:
     ops = stays.ops
     first, last = int(pile[0]), int(pile[np.argmax(stays.out_begin[pile])])
-    one, other = (ops.values.name(int(ops.value[stays.into[each]])) for each in (first, last))
+    bottom, other = (ops.values.name(int(ops.value[stays.into[each]])) for each in (first, last))
     involved = [int(ops.op[stays.into[each]]) for each in (first, last)]
     involved += [int(ops.op[stays.out[each]]) for each in (first, last) if stays.out[each] >= 0]
     return Violation(
-        f"{len(pile)} overlapping elements violate stack order: the first, {one}, was popped before the last, "
+        f"{len(pile)} overlapping elements violate stack order: the first, {bottom}, was popped before the last, "
         f"{other}, and none of them can have been at the bottom of the stack",
         involved[-1],
         tuple(involved[:-1]),

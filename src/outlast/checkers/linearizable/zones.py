@@ -175,12 +175,12 @@ class _Registers:
         again = np.flatnonzero(np.diff(self.before[order]) == 0)
         if not len(again):
             return None
-        one, other = int(order[again[0]]), int(order[again[0] + 1])
-        what = self.ops.name(int(self.before[one]))
+        first, other = int(order[again[0]]), int(order[again[0] + 1])
+        what = self.ops.name(int(self.before[first]))
         return self._violation(
-            f"ops {self.ops.op[one]} and {self.ops.op[other]} both replaced {what}, which was written only once",
+            f"ops {self.ops.op[first]} and {self.ops.op[other]} both replaced {what}, which was written only once",
             other,
-            (int(self.ops.op[one]),),
+            (int(self.ops.op[first]),),
         )
 
     def _within(self, block: I64, stage: I64) -> Violation | None:
@@ -239,7 +239,7 @@ class _Registers:
         place = int(np.flatnonzero(inside)[0])
         return self._both_ways(block, int(forward[around[place]]), int(backward[place]), ended, begun)
 
-    def _both_ways(self, block: I64, one: int, other: int, ended: I64, begun: I64) -> Violation:
+    def _both_ways(self, block: I64, this: int, other: int, ended: I64, begun: I64) -> Violation:
         ops = self.ops
 
         def members(which: int) -> tuple[int | None, int, str]:
@@ -247,14 +247,14 @@ class _Registers:
             begins = int(np.flatnonzero((block == which) & (ops.begin == begun[which]))[0])
             return (int(ends[0]) if len(ends) else None), begins, ops.name(int(self.cell[begins]))
 
-        first_of_one, last_of_one, value = members(one)
+        first_of_this, last_of_this, value = members(this)
         first_of_other, last_of_other, between = members(other)
-        since = "initially" if first_of_one is None else f"before op {ops.op[last_of_other]} began"
-        others = (first_of_one, first_of_other, last_of_other)
+        since = "initially" if first_of_this is None else f"before op {ops.op[last_of_other]} began"
+        others = (first_of_this, first_of_other, last_of_other)
         return self._violation(
-            f"the value was {value} {since}, then {between}, then {value} again in op {ops.op[last_of_one]}, "
+            f"the value was {value} {since}, then {between}, then {value} again in op {ops.op[last_of_this]}, "
             "although each value was written only once",
-            last_of_one,
+            last_of_this,
             tuple(dict.fromkeys(int(ops.op[each]) for each in others if each is not None)),
         )
 

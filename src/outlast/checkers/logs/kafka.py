@@ -298,7 +298,9 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
             continue
         if act.f in ("assign", "subscribe"):
             for known in (polls, sends):
-                for place in [one for one in known if one[0] == act.process and one[1] not in act.keys]:
+                for place in [
+                    entry for entry in known if entry[0] == act.process and entry[1] not in act.keys
+                ]:
                     del known[place]
         for key, pairs in act.polled.items():
             if not pairs:

@@ -240,16 +240,16 @@ def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
     reader = reads.reader[order]
     low, high = np.searchsorted(reader, reader), np.searchsorted(reader, reader, side="right")
     count = high - low
-    one = np.repeat(order, count)
+    read_index = np.repeat(order, count)
     other = order[
         np.arange(int(count.sum())) - np.repeat(np.cumsum(count) - count, count) + np.repeat(low, count)
     ]
     other_writer = reads.writer[other]
-    keep = (other_writer < len(sessions.session) - 1) & (other_writer != reads.writer[one])
-    one, other_writer = one[keep], other_writer[keep]
-    which, pair = sessions.pairs_of(reads.key[one], sessions.session[other_writer])
+    keep = (other_writer < len(sessions.session) - 1) & (other_writer != reads.writer[read_index])
+    read_index, other_writer = read_index[keep], other_writer[keep]
+    which, pair = sessions.pairs_of(reads.key[read_index], sessions.session[other_writer])
     wrote = sessions.latest(pair, sessions.place[other_writer[which]]) == other_writer[which]
-    return _conclude(reads, one[which[wrote]], other_writer[which[wrote]])
+    return _conclude(reads, read_index[which[wrote]], other_writer[which[wrote]])
 
 
 def _own_session(sessions: _Sessions, reads: _Reads) -> _Conclusion:

@@ -402,13 +402,15 @@ async def _run(
     drill, kept = planned.drill, KEPT_LAB.get()
     is_private = (kept is None or kept._is_private) and not request.keep and request.lab is None
     is_private &= all(
-        one.kind in ("monitor", "witness") for one in spec.services
+        service.kind in ("monitor", "witness") for service in spec.services
     )  # these are servers, not clients
     _ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     programs = [
-        (kind, one) for one in drill.workloads() if isinstance(kind := WORKLOADS[one.name], RunsProgram)
+        (kind, workload)
+        for workload in drill.workloads()
+        if isinstance(kind := WORKLOADS[workload.name], RunsProgram)
     ]
-    _PROGRAM_PATHS.set(tuple(path for kind, one in programs for path in kind._program_paths(one)))
+    _PROGRAM_PATHS.set(tuple(path for kind, workload in programs for path in kind._program_paths(workload)))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

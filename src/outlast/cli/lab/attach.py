@@ -243,9 +243,9 @@ async def _stored(file: Path, found: AttachedSpec, stated: StatedOptions, *, qui
 
 async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool) -> None:
     view, seen = await asyncio.gather(cluster.view(), cluster.look())
-    if refused := {name for one in seen if one.survey for name in one.survey.refused}:
+    if refused := {name for server in seen if server.survey for name in server.survey.refused}:
         LOG.warning("warning: %s %s", cluster.lab.name, missing_figures(refused))
-    version = ", ".join(sorted({one.survey.version for one in seen if one.survey}))
+    version = ", ".join(sorted({server.survey.version for server in seen if server.survey}))
     if as_json:
         nodes: list[JSON] = [node.name for node in view.nodes]
         allowed: list[JSON] = list(cluster.attached.allow)

@@ -53,12 +53,12 @@ async def collect(
                 "notes": [*notes],
                 "problems": [
                     {
-                        "host": one.host,
-                        "severity": one.severity,
-                        "rule": one.rule,
-                        "summary": one.text("summary"),
+                        "host": problem.host,
+                        "severity": problem.severity,
+                        "rule": problem.rule,
+                        "summary": problem.text("summary"),
                     }
-                    for one in problems
+                    for problem in problems
                 ],
                 "unobserved": {host.name: [*host.live.facts.unobserved] for host in found},
             }

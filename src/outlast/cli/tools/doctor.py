@@ -62,7 +62,7 @@ def _conclusion(diagnoses: Sequence[Diagnosis], lab: str | None) -> str:
         (CheckState.UNSEEN, "could not be fully checked. Not checked"),
         (CheckState.MISSING, f"{well}. Optional parts that are missing"),
     ):
-        if names := dict.fromkeys(one.check for one in diagnoses if one.state is state):
+        if names := dict.fromkeys(diagnosis.check for diagnosis in diagnoses if diagnosis.state is state):
             return f"{subject} {text}: {', '.join(names)}."
     return f"{subject} {well}."
 

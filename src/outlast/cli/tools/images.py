@@ -53,13 +53,13 @@ async def list_images(*, as_json: bool) -> None:
     found = await images()
     if as_json:
         entries: list[JSON] = [
-            {"image": one.name, "bytes": one.size_bytes, "in_use": one.in_use} for one in found
+            {"image": image.name, "bytes": image.size_bytes, "in_use": image.in_use} for image in found
         ]
         print_json({"images": entries})
         return
     shown = table("image", "size", "in use")
-    for one in found:
-        shown.add_row(one.name, f"{one.size_bytes:,} bytes", "yes" if one.in_use else "no")
+    for listed in found:
+        shown.add_row(listed.name, f"{listed.size_bytes:,} bytes", "yes" if listed.in_use else "no")
     OUT.print(shown)
 
 
@@ -70,7 +70,7 @@ async def remove(*, as_json: bool) -> None:
     """Remove the Docker images built by Outlast, except those that a container is using."""
     from outlast.hosts.docker.image import images, remove_image
 
-    unused = [one.name for one in await images() if not one.in_use]
+    unused = [image.name for image in await images() if not image.in_use]
     for name in unused:
         await remove_image(name)
     if as_json:

@@ -103,7 +103,7 @@ def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> Non
     save(stack, directory)
     note_gaps(stack)  # after saving, because it lowers settings to fit this machine
     if as_json:
-        differences: list[JSON] = [one.to_document() for one in stack.differences]
+        differences: list[JSON] = [difference.to_document() for difference in stack.differences]
         print_json(
             {
                 "directory": directory,
@@ -149,7 +149,7 @@ def _document(imported: Imported, out_file: str | None, text: str) -> dict[str, 
         "system": imported.spec.system,
         "facts": {fact.name.value: _fact(fact) for fact in imported.facts},
         "warnings": [{**_place(warning.at), "text": warning.text} for warning in imported.warnings],
-        "differences": [one.to_document() for one in imported.spec.differences],
+        "differences": [difference.to_document() for difference in imported.spec.differences],
         "cluster": to_document(imported.spec),
         "text": text,
         "refused": None,  # a refused cluster is an error

@@ -46,8 +46,10 @@ class FixRound:
             return lead._remedied(experiment, {**settings, **more})
 
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
-        for spec in [one.experiment.spec for one in trials.values() if isinstance(one, Trial)][:1]:
-            for failure in (one for one in _failures_of(spec, place) if one.drill.name not in trials):
+        for spec in [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)][:1]:
+            for failure in (
+                failure for failure in _failures_of(spec, place) if failure.drill.name not in trials
+            ):
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue
                 try:
@@ -77,8 +79,8 @@ def listed(cases: Sequence[FailureCase]) -> list[FailureCase]:
 
 def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
     """Return the findings that fail an assessment, the most severe first."""
-    findings = (one for case in cases for one in case.findings() if not one.is_accepted)
-    return sorted(findings, key=lambda one: SEVERITY[one.kind])
+    findings = (finding for case in cases for finding in case.findings() if not finding.is_accepted)
+    return sorted(findings, key=lambda finding: SEVERITY[finding.kind])
 
 
 def cannot_start(cases: Sequence[FailureCase]) -> bool:
@@ -95,7 +97,7 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
     parts: dict[tuple[str, FindingKind], Remedy] = {}
     change, findings = Remedy(lead._corrections, ""), list(filter(_came_first, failing(before)))
     while len(rounds) < ROUNDS_MAX:
-        tried = [one.remedy.settings for one in rounds]
+        tried = [earlier.remedy.settings for earlier in rounds]
         for finding, part in list(_proposals(findings, lead, change.settings, tried, parts)):
             key = finding.case.experiment.drill.name, finding.kind
             change, parts[key] = _extended(change, part), _extended(parts.get(key, Remedy({}, "")), part)
@@ -114,8 +116,8 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
 def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
     """Return the trials of changes that a later finding has overtaken."""
     current = rounds_of(cases)
-    dropped = (one for case in cases for one in case._rounds.values() if one not in current)
-    return [case.first for one in dropped for case in one.cases.values()]
+    dropped = (fix_round for case in cases for fix_round in case._rounds.values() if fix_round not in current)
+    return [case.first for fix_round in dropped for case in fix_round.cases.values()]
 
 
 def _came_first(finding: Confirmed) -> bool:
@@ -135,24 +137,26 @@ def _proposals(
     added: dict[str, object] = {}
     served: list[tuple[Confirmed, Remedy]] = []
     chosen = [(kind, part) for (_, kind), part in parts.items()]
-    for finding in sorted(findings, key=lambda one: (SEVERITY[one.kind], -len(one.candidates()))):
+    for finding in sorted(findings, key=lambda finding: (SEVERITY[finding.kind], -len(finding.candidates()))):
         # A run that missed its cause is offered fewer remedies. What suits the others gets its turn first.
         shared = [part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)]
-        for one in shared[:1] or finding.candidates():
-            if one._erases_data and lead._corrections and not tried:
+        for candidate in shared[:1] or finding.candidates():
+            if candidate._erases_data and lead._corrections and not tried:
                 continue
-            if any(_undoes(finding.kind, one, kind, part) for kind, part in chosen):
+            if any(_undoes(finding.kind, candidate, kind, part) for kind, part in chosen):
                 continue
-            own = {key: added.get(key, value) for key, value in one.settings.items()}
-            is_new = not any(one.settings.items() <= earlier.items() for earlier in tried)
+            own = {key: added.get(key, value) for key, value in candidate.settings.items()}
+            is_new = not any(candidate.settings.items() <= earlier.items() for earlier in tried)
             if is_new and isinstance(lead.trial_with({**settings, **added, **own}), Trial):
                 yield (
                     finding,
-                    Remedy(own, one.cost if own == one.settings or own.keys() - added.keys() else ""),
+                    Remedy(
+                        own, candidate.cost if own == candidate.settings or own.keys() - added.keys() else ""
+                    ),
                 )
                 added |= own
-                served.append((finding, one))
-                chosen.append((finding.kind, one))
+                served.append((finding, candidate))
+                chosen.append((finding.kind, candidate))
                 break
 
 
@@ -175,7 +179,7 @@ def _with_precautions(change: Remedy, lead: FailureCase) -> Remedy:
 
 def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
     own = finding.candidates()
-    return bool(own) and all(one in other.candidates() for one in own)
+    return bool(own) and all(candidate in other.candidates() for candidate in own)
 
 
 def _extended(change: Remedy, part: Remedy) -> Remedy:
@@ -183,5 +187,7 @@ def _extended(change: Remedy, part: Remedy) -> Remedy:
     costs = [change.cost] * (not change.settings.keys() <= part.settings.keys() or not part.cost) + [
         part.cost
     ]
-    sentences = (one.removesuffix(".") + "." for cost in costs for one in cost.split(". ") if one)
+    sentences = (
+        sentence.removesuffix(".") + "." for cost in costs for sentence in cost.split(". ") if sentence
+    )
     return Remedy({**change.settings, **part.settings}, " ".join(dict.fromkeys(sentences)))

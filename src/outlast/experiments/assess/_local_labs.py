@@ -61,7 +61,7 @@ def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run from what it has published."""
     if live is None or not live.faults:  # a load may wait for the manager's loop
         return LabPhase.WATCHING if live and live.phase == "load" else LabPhase.STARTING
-    if any(one.fault in _CPU_BOUND and live.elapsed_s < one.at_s + RESTART_S for one in live.faults):
+    if any(fault.fault in _CPU_BOUND and live.elapsed_s < fault.at_s + RESTART_S for fault in live.faults):
         return LabPhase.RESTARTING
     if live.faults_active:
         return LabPhase.FAULT

@@ -170,7 +170,7 @@ class Assessor:
                 hint=f"try outlast chaos --system {spec.system}",
             )
         self._review = (system(spec.system)._review(spec) or ()) if request.review is None else request.review
-        self._has_errors = any(one.severity == "error" for one in self._review)
+        self._has_errors = any(item.severity == "error" for item in self._review)
         if self._has_errors and isinstance(self._cases[0].trial_with(CORRECTIONS), Trial):
             self._cases[0]._corrections = CORRECTIONS
         self._cases[0]._precautions = system(spec.system)._precautions(spec, self._review)
@@ -424,7 +424,7 @@ class Assessor:
                 for overtaken in tasks.keys() & obsolete(self._cases):
                     tasks.pop(overtaken).cancel()
         finally:
-            for task in (one for one in running if not one.cancelling()):
+            for task in (task for task in running if not task.cancelling()):
                 task.cancel()
             if running:
                 self._announce("stopping the runs in progress")
@@ -596,7 +596,9 @@ class Assessor:
         if remedy is None or not remedy.verified:
             return remedy
         review = system(self._spec.system)._review(fixed[0].experiment.spec)
-        for error in (one for one in (self._review if review is None else review) if one.severity == "error"):
+        for error in (
+            item for item in (self._review if review is None else review) if item.severity == "error"
+        ):
             left = f"{remedy.result}, but an error remains in {error.file}: {error.summary.rstrip('.')}"
             return replace(remedy, verified=False, result=f"{left}. {error.correction}")
         return remedy

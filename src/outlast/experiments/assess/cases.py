@@ -370,7 +370,7 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
     for finding in (finding for case in cases for finding in case.findings()):
         chosen = finding.remedy()
         if chosen is None:
-            offered = tuple(setting_texts(one.settings) for one in finding.candidates())
+            offered = tuple(setting_texts(candidate.settings) for candidate in finding.candidates())
             rules = finding.worst.found[finding.kind].rules
             cure: object = finding.intended_wait or rules or offered or finding
             is_verified = is_started = False
@@ -385,7 +385,9 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
         standing = (finding.is_accepted, finding._is_accepted_by_name, risk, finding.case.suspicion is None)
         key = (finding.kind, standing, finding.by_design, causes, cure)
         groups.setdefault(key, []).append((rank, finding))
-    members = [[finding for _, finding in sorted(group, key=lambda one: one[0])] for group in groups.values()]
+    members = [
+        [finding for _, finding in sorted(group, key=lambda ranked: ranked[0])] for group in groups.values()
+    ]
     return sorted(members, key=lambda group: (group[0].is_accepted, SEVERITY[group[0].kind]))
 
 
@@ -395,12 +397,15 @@ def combination(groups: Sequence[Sequence[Confirmed]]) -> tuple[Remedy, list[Con
     Where two remedies set the same key, the one wins that more of the findings have among their candidates.
     """
     leads = [group[0] for group in groups if not group[0].is_accepted]
-    chosen = [(lead, one[0]) for lead in leads if (one := lead.remedy()) and one[1].proof is Proof.VERIFIED]
+    chosen = [
+        (lead, tried[0]) for lead in leads if (tried := lead.remedy()) and tried[1].proof is Proof.VERIFIED
+    ]
     if not chosen:
         return None
     offered = [[candidate.settings for candidate in lead.candidates()] for lead, _ in chosen]
     remedies = sorted(
-        (remedy for _, remedy in chosen), key=lambda remedy: -sum(remedy.settings in one for one in offered)
+        (remedy for _, remedy in chosen),
+        key=lambda remedy: -sum(remedy.settings in candidates for candidates in offered),
     )
     settings: dict[str, object] = {}
     costs: dict[str, None] = {}

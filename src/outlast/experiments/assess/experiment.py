@@ -70,7 +70,8 @@ class Experiment:
         """Whether its downtime is work, such as crash recovery, and not the wait for a timeout."""
         timeline = self.drill.timeline
         return len(timeline) == 1 and any(
-            (one.fault or one.action) in _CPU_BOUND and "process" not in one.params for one in timeline
+            (entry.fault or entry.action) in _CPU_BOUND and "process" not in entry.params
+            for entry in timeline
         )
 
     @property
@@ -120,7 +121,9 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 
     If the changed cluster lists the failure too, this is exactly what an assessment of that cluster would run.
     """
-    twins = (one for one in _failures_of(spec, first._place) if one.drill.name == first.drill.name)
+    twins = (
+        failure for failure in _failures_of(spec, first._place) if failure.drill.name == first.drill.name
+    )
     return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s, first._place)
 
 

@@ -168,7 +168,11 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         recovered_unaided=_recovered_unaided(report),
         store=report["store"] or "",
         archiver_error=next(
-            (one["lab"] for one in report.get("differences") or () if one.get("yours") == FAILING_ARCHIVER),
+            (
+                difference["lab"]
+                for difference in report.get("differences") or ()
+                if difference.get("yours") == FAILING_ARCHIVER
+            ),
             "",
         ),
         already_broken=_already_broken(checks),

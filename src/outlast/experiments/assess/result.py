@@ -213,7 +213,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         meets_rto=None,
         replay=_replay(trial, worst.seed),
         store=worst.store,
-        fails_with=tuple(one.kind for one in failing([case])),
+        fails_with=tuple(finding.kind for finding in failing([case])),
         outage_ended=all(run.outage_ended for run in timed),
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
         accepted=case._is_accepted_by_name,
@@ -271,10 +271,10 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 def _caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield the warnings that follow from the runs."""
     runs = [run for case in cases for run in case.first.outcomes]
-    for run in [one for one in runs if one.is_cluster_error][:1]:
+    for run in [run for run in runs if run.is_cluster_error][:1]:
         what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
         yield f"{what}. {' '.join(run.error.split())}"
-    for run in [one for one in runs if one.archiver_error][:1]:
+    for run in [run for run in runs if run.archiver_error][:1]:
         yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
     already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}
     if any(run.archiver_error for run in runs):
@@ -286,9 +286,11 @@ def _caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
 
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
-    losses = [one for case in cases for one in case.findings() if one.kind is FindingKind.LOST_WRITES]
+    losses = [
+        finding for case in cases for finding in case.findings() if finding.kind is FindingKind.LOST_WRITES
+    ]
     accepted = [loss for loss in losses if loss._is_allowed and loss.case.suspicion is None]
-    rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
+    rates = [load.rate_per_s for finding in accepted for load in finding.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (
             f"The accepted data loss was measured at about {rate:g} writes per second. More data would be lost under "
@@ -302,7 +304,7 @@ def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRem
         return None
     last, before = rounds[-1], listed(cases)
     settings, after = last.remedy.settings, list(last.cases.values())
-    attempts = [one.attempt(settings) for one in failing(before)]
+    attempts = [finding.attempt(settings) for finding in failing(before)]
     if REVIEW_KEY not in settings and all(attempt.proof is Proof.FAILED for attempt in attempts):
         return None
     runs = [run for case in after for run in case.first.outcomes]
@@ -313,7 +315,7 @@ def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRem
     done = sum(case.first.is_complete or case._is_settled or bool(failing([case])) for case in after)
     if done < len(after) or not (problems or last.is_complete):
         problems.append(f"Only {done} of the {len(after or before)} failures have a verdict with this change")
-    problems = problems or [one.result for one in attempts if one.proof is not Proof.VERIFIED][:1]
+    problems = problems or [attempt.result for attempt in attempts if attempt.proof is not Proof.VERIFIED][:1]
     return TriedRemedy(
         settings=_public(settings),
         cost=last.remedy.cost,
@@ -342,7 +344,7 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
     if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0]._selection.is_shortened:
         return False
     before, after = (
-        {(one.case.experiment.drill.name, one.kind) for one in failing(some)}
+        {(finding.case.experiment.drill.name, finding.kind) for finding in failing(some)}
         for some in (listed(cases), list(rounds[-1].cases.values()))
     )
     return after <= before and not any(_lost_recovery(listed(cases), rounds[-1]))
@@ -350,19 +352,20 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
 
 def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
     """Return the known causes that remain with the change. A failure that they spared was lucky."""
-    left = (one for last in rounds_of(cases)[-1:] for one in failing(list(last.cases.values())))
-    return {(one.kind, rules) for one in left if (rules := one.worst.found[one.kind].rules)}
+    left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
+    return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}
 
 
 def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield the findings that only an earlier form of the change had, and for which it was extended."""
-    known = {(one.case.experiment.drill.name, one.kind) for one in failing(cases)}
+    known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
     for earlier in rounds_of(cases)[:-1]:
-        for one in failing(list(earlier.cases.values())):
-            if (one.case.experiment.drill.name, one.kind) not in known:
+        for finding in failing(list(earlier.cases.values())):
+            if (finding.case.experiment.drill.name, finding.kind) not in known:
+                summary = finding.worst.found[finding.kind].summary
                 yield (
                     f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "
-                    f"missed your objectives ({one.case.experiment.title}): {one.worst.found[one.kind].summary}"
+                    f"missed your objectives ({finding.case.experiment.title}): {summary}"
                 )
 
 
@@ -380,13 +383,18 @@ def _lost_recovery(before: Sequence[FailureCase], last: FixRound) -> Iterator[st
 
 def _remaining(findings: Sequence[Confirmed], advice: ReportAdvice) -> Iterator[str]:
     """Yield one failure for each kind of finding. The table has the others."""
-    for one in {one.kind: one for one in reversed(findings)}.values():
-        yield f"It still fails ({one.case.experiment.title}): {one.worst.found[one.kind].summary}"
-        yield from filter(None, [advice.without_remedy(one)])
+    for finding in {finding.kind: finding for finding in reversed(findings)}.values():
+        yield f"It still fails ({finding.case.experiment.title}): {finding.worst.found[finding.kind].summary}"
+        yield from filter(None, [advice.without_remedy(finding)])
 
 
 def differences_of(known: Sequence[LabDifference], runs: Sequence[RunOutcome]) -> tuple[LabDifference, ...]:
     """Return the cluster's differences, and those that only its labs could find, such as another version."""
-    texts = {(one.yours, one.lab) for one in known}
-    found = (one for run in runs for one in run.differences if (one.yours, one.lab) not in texts)
+    texts = {(difference.yours, difference.lab) for difference in known}
+    found = (
+        difference
+        for run in runs
+        for difference in run.differences
+        if (difference.yours, difference.lab) not in texts
+    )
     return (*known, *dict.fromkeys(found))

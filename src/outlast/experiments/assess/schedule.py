@@ -66,7 +66,9 @@ def next_trial(
 ) -> Trial | None:
     """Return the trial to run now; None if none is wanted that fits into left_s."""
     trials = (wish.trial for wish in wishes(cases) if not wish.trial.is_running)
-    trial = next((one for one in trials if (one._took_s or estimates.of(one.experiment)) <= left_s), None)
+    trial = next(
+        (trial for trial in trials if (trial._took_s or estimates.of(trial.experiment)) <= left_s), None
+    )
     return _for_throughput(trial, cases, estimates, left_s) if trial and places > 1 else trial
 
 
@@ -143,8 +145,10 @@ def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wis
         ),
     )
     yield from _unjudged(after)
-    attempts = (one.attempt(last.remedy.settings) for one in failing(before) if not cannot_start(after))
-    yield from (Wish(one.trial) for one in attempts if one.proof is Proof.OPEN and one.trial)
+    attempts = (
+        finding.attempt(last.remedy.settings) for finding in failing(before) if not cannot_start(after)
+    )
+    yield from (Wish(attempt.trial) for attempt in attempts if attempt.proof is Proof.OPEN and attempt.trial)
 
 
 def _severe(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Sequence[Confirmed]]:

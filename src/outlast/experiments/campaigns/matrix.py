@@ -166,7 +166,7 @@ class _Matrix(CampaignRows):
             return
         cell = self._cells[run.settings]
         done = (*self.report.cells, cell.report())
-        ran = [Verdict(one.verdict) for one in done if one.verdict != SKIPPED]
+        ran = [Verdict(result.verdict) for result in done if result.verdict != SKIPPED]
         self.report = replace(
             self.report,
             verdict=(worst(ran) if ran else Verdict.INVALID).value,

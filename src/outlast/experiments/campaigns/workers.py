@@ -113,7 +113,7 @@ class WorkerExecutor(LocalExecutor):
 
     async def _run_on_worker(self, words: Sequence[str], *, reuse: bool) -> RunEnd:
         drill = words[: words.index("--seed")] if reuse else None
-        fitting = [one for one in self._idle if one.drill == drill] or (self._idle if reuse else [])
+        fitting = [worker for worker in self._idle if worker.drill == drill] or (self._idle if reuse else [])
         worker = fitting[0] if fitting else None
         if worker is not None:
             self._idle.remove(worker)

@@ -78,7 +78,7 @@ class FindingGroup:
 def grouped(space: ScenarioSpace, tallies: Iterable[ShapeTally]) -> list[FindingGroup]:
     """Return the groups, the most important first."""
     groups: dict[_Pattern, FindingGroup] = {}
-    for tally in sorted(_by_shape(tallies), key=lambda one: (one.shape.rank, _preference(one))):
+    for tally in sorted(_by_shape(tallies), key=lambda tally: (tally.shape.rank, _preference(tally))):
         exact, broad = (_Pattern.of(space, tally, broad=is_broad) for is_broad in (False, True))
         own = broad if len(tally.shape.steps) >= BROAD_FROM_STEPS else exact
         known = next((other for other in groups if exact.contains(other) or own.contains(other)), own)
@@ -99,7 +99,7 @@ def _importance(group: FindingGroup) -> tuple[int, bool, int, int, ScenarioShape
 def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
     """Merge the tallies of each shape, keeping the most reproducible finding or else the one with the lowest seed."""
     merged: dict[ScenarioShape, ShapeTally] = {}
-    for tally in sorted(tallies, key=lambda one: (-_share(one), -one.first.tried, one.first.seed)):
+    for tally in sorted(tallies, key=lambda tally: (-_share(tally), -tally.first.tried, tally.first.seed)):
         merged.setdefault(tally.shape, replace(tally, times=0)).times += tally.times
     return merged.values()
 

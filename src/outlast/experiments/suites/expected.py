@@ -55,7 +55,14 @@ def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
 def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
     """Return the known weakness that a drill is expected to find on this cluster, or None."""
     known = system(spec.system).weaknesses
-    return next((one.expected for one in known if one.drill == drill and one.when(spec)), None)
+    return next(
+        (
+            expectation.expected
+            for expectation in known
+            if expectation.drill == drill and expectation.when(spec)
+        ),
+        None,
+    )
 
 
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
@@ -78,9 +85,11 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
         return replace(member, expectation=Expectation(NOT_FOUND, _document(expected)))
     if member.verdict is Verdict.FAIL and wrong and not set(wrong) & set(others):
         figures = "; ".join(f"{check.name}: {check.summary}" for check in failed)
-        undecided = [one for one in failed if one.verdict is not Verdict.FAIL and one.obstacle != "overload"]
+        undecided = [
+            check for check in failed if check.verdict is not Verdict.FAIL and check.obstacle != "overload"
+        ]
         if spoilt := [
-            one.verdict for one in undecided if one.name not in set(expected.checks) - _MUST_BE_DECIDED
+            check.verdict for check in undecided if check.name not in set(expected.checks) - _MUST_BE_DECIDED
         ]:
             finding = Finding("expected_finding", worst(spoilt), f"{UNPROVEN}: {figures}")
             return _judged_by(member, expected, finding, UNPROVEN)

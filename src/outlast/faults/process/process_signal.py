@@ -163,7 +163,9 @@ def has_manager(cluster: Cluster, node: str) -> bool:
 
 
 def _service_kind(cluster: Cluster, host: str) -> Service | None:
-    return next((SERVICES.get(one.kind) for one in cluster.spec.services if one.name == host), None)
+    return next(
+        (SERVICES.get(service.kind) for service in cluster.spec.services if service.name == host), None
+    )
 
 
 def _parents(cluster: Cluster) -> Mapping[str, str]:

@@ -49,7 +49,9 @@ class ExitWatch:
             if not host.is_on:
                 continue
             exits = (await ask(host.folder / INIT_SOCKET, {"op": "exits"}))["exits"]
-            running = {one.pid: one for one in self.programs.values() if one.host.name == host.name}
+            running = {
+                program.pid: program for program in self.programs.values() if program.host.name == host.name
+            }
             for pid, status in exits if isinstance(exits, list) else ():
                 if pid in running:
                     return running[pid], status

@@ -153,8 +153,10 @@ class Programs:
         if not isinstance(documents, list):
             raise HostError(f"{self.name}: the host's init process did not return a process list")
         return [
-            ProcessInfo(one["pid"], one["parent"], one["name"], one["state"], one.get("title", ""))
-            for one in documents
+            ProcessInfo(
+                process["pid"], process["parent"], process["name"], process["state"], process.get("title", "")
+            )
+            for process in documents
         ]
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:

@@ -193,7 +193,7 @@ def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, s
 
     served: dict[int, str] = {}
     is_alone = True
-    for pid, _state, parent in (one for name in _SERVERS for one in processes(name)):
+    for pid, _state, parent in (process for name in _SERVERS for process in processes(name)):
         with contextlib.suppress(OSError):
             own = _link(pid, "cwd")
             is_alone = is_alone and own == directory
@@ -201,7 +201,7 @@ def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, s
                 served[first(parent)] = own
     managed = {pid: served.get(pid) or _configured_directory(pid) for pid in set(map(first, parents))}
     accepted = (directory, "") if is_alone or doubtful else (directory,)
-    return [one for one in running if managed[first(one[0])] in accepted]
+    return [process for process in running if managed[first(process[0])] in accepted]
 
 
 def _configured_directory(pid: int) -> str:

@@ -67,7 +67,9 @@ def _container(details: Any, commands: tuple[str, ...]) -> ProjectContainer:
     return ProjectContainer(
         name=details["Name"].lstrip("/"),
         service=labels["com.docker.compose.service"] + ("" if number == "1" else f"-{number}"),
-        addresses=tuple(one["IPAddress"] for one in network["Networks"].values() if one["IPAddress"]),
+        addresses=tuple(
+            endpoint["IPAddress"] for endpoint in network["Networks"].values() if endpoint["IPAddress"]
+        ),
         ports={
             int(port.removesuffix("/tcp")): _published(bound[0]) if bound else None
             for port, bound in (network["Ports"] or {}).items()
@@ -99,11 +101,13 @@ def resources(project: str) -> list[str]:
 
     def listed(daemon: Any) -> list[str]:
         # Skip names of the form /OTHER/ALIAS, which are only links to a container.
-        names = (name for one in daemon.containers(all=True, filters=wanted) for name in one["Names"])
+        names = (
+            name for container in daemon.containers(all=True, filters=wanted) for name in container["Names"]
+        )
         return [
             *(f"container {name[1:]}" for name in names if name.count("/") == 1),
-            *(f"network {one['Name']}" for one in daemon.networks(filters=wanted)),
-            *(f"volume {one['Name']}" for one in daemon.volumes(filters=wanted)["Volumes"] or ()),
+            *(f"network {network['Name']}" for network in daemon.networks(filters=wanted)),
+            *(f"volume {volume['Name']}" for volume in daemon.volumes(filters=wanted)["Volumes"] or ()),
         ]
 
     return ask_now(f"project {project}", listed)
@@ -132,7 +136,9 @@ async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
 
     made = gained()
     for kind in ("container", "network", "volume"):
-        await asyncio.gather(*(asyncio.to_thread(_remove, one) for one in made if one.startswith(kind)))
+        await asyncio.gather(
+            *(asyncio.to_thread(_remove, resource) for resource in made if resource.startswith(kind))
+        )
     return made, gained()
 
 

@@ -154,8 +154,10 @@ class DockerLab(AgentLab[DockerHost]):
             published = self._keep_published(PublishedPort(name, port, address, target_port))
         else:
             published = await super().publish(name, address, target_port, port)
-        ports = sorted({one.target_port for one in self.published.values() if one.address == address})
-        await host.put(PUBLISHED, "".join(f"{one}\n" for one in ports).encode())
+        ports = sorted(
+            {published.target_port for published in self.published.values() if published.address == address}
+        )
+        await host.put(PUBLISHED, "".join(f"{port}\n" for port in ports).encode())
         return published
 
     async def destroy(self) -> None:

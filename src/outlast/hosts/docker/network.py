@@ -39,7 +39,11 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
             f"Docker network {name} already exists and does not belong to this lab",
             hint="choose another name with --set network=NAME; docker network ls lists the names in use",
         )
-    taken = {one["IPv4Address"].partition("/")[0] for one in there["Containers"].values()} if there else set()
+    taken = (
+        {container["IPv4Address"].partition("/")[0] for container in there["Containers"].values()}
+        if there
+        else set()
+    )
     return next(str(subnet[-at]) for at in range(2, len(taken) + 3) if str(subnet[-at]) not in taken)
 
 

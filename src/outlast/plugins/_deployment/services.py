@@ -102,7 +102,9 @@ class HostService:
     @property
     def has_own_unit(self) -> bool:
         """Whether its command comes from a file of the user's."""
-        return any(self.host.files[one.path].origin for one in self.unit.directives.get("ExecStart", ()))
+        return any(
+            self.host.files[directive.path].origin for directive in self.unit.directives.get("ExecStart", ())
+        )
 
     def config_sources(self) -> list[Source]:
         """Return its configuration files, with any changes that the lab made to its copy."""
@@ -145,7 +147,7 @@ def supply_units(host: StackHost) -> None:
     manual = [name for name, mode in modes.items() if mode == "manual"]
     services = services_of(host) if started or manual else []
     # Of a collected host, it is known which clusters run.
-    if COLLECTED_PRESET not in host.files and all(one.program != "patroni" for one in services):
+    if COLLECTED_PRESET not in host.files and all(service.program != "patroni" for service in services):
         started += manual
     at_boot = {service.unit.name for service in services}
     start_by_hand(host, *(name for name in started if name not in at_boot))
@@ -160,9 +162,15 @@ def with_units(stack: Stack) -> Stack:
 
 
 def _unit_text(directives: list[str]) -> str:
-    general = [one for one in directives if section_of(one.partition("=")[0]) == "Unit"]
+    general = [directive for directive in directives if section_of(directive.partition("=")[0]) == "Unit"]
     return "\n".join(
-        ["[Unit]", *general, "[Service]", *(one for one in directives if one not in general), ""]
+        [
+            "[Unit]",
+            *general,
+            "[Service]",
+            *(directive for directive in directives if directive not in general),
+            "",
+        ]
     )
 
 
@@ -188,7 +196,7 @@ def start_by_hand(host: StackHost, *units: str) -> None:
 def list_units(host: StackHost, path: str, *units: str) -> None:
     """Add some services to the list in a file."""
     listed = listed_units(host.text(path))
-    if added := [name for name in (one.removesuffix(".service") for one in units) if name not in listed]:
+    if added := [name for name in (unit.removesuffix(".service") for unit in units) if name not in listed]:
         lines = "".join(f"{name}\n" for name in dict.fromkeys((*listed, *added)))
         host.files[path] = HostFile(lines.encode())
 
@@ -196,13 +204,15 @@ def list_units(host: StackHost, path: str, *units: str) -> None:
 def services_of(host: StackHost) -> list[HostService]:
     """Return the services that run in a new lab."""
     return [
-        one for one in configured_services(host, listed_units(host.text(STOPPED))) if not skip_reason(one)
+        service
+        for service in configured_services(host, listed_units(host.text(STOPPED)))
+        if not skip_reason(service)
     ]
 
 
 def services_at_boot(host: StackHost) -> list[HostService]:
     """Return those services, and the stopped ones that a reboot starts."""
-    return [one for one in configured_services(host) if not skip_reason(one)]
+    return [service for service in configured_services(host) if not skip_reason(service)]
 
 
 def skip_reason(service: HostService) -> str:
@@ -223,7 +233,7 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
     services, names = list[HostService](), enabled_units(host.files, host.text)
     for stated in names:  # grows while it is walked
         name = real_name(stated, host.files, host.text)
-        if name in without or any(one.unit.name == name for one in services):
+        if name in without or any(service.unit.name == name for service in services):
             continue
         if (unit := load_unit(name, host.files, host.text, host.name)) is None:
             continue
@@ -231,7 +241,9 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
         argv = command(unit.get("ExecStart"), unit.environment(host.text))[1]
         words = [part.rpartition("=")[2] for word in argv for part in split(word)]
         guesses = [*(PurePosixPath(word).name for word in words[:1]), re.sub(r"[-@]\d.*|@.*", "", name)]
-        program = next((one for guess in guesses if (one := _ALIASES.get(guess, guess)) in _CONFIGS), "")
+        program = next(
+            (canonical for guess in guesses if (canonical := _ALIASES.get(guess, guess)) in _CONFIGS), ""
+        )
         paths = (path for word in words[1:] for path in (word, f"{word}/postgresql.conf"))
         stated = next(
             (path for path in paths if path in host.files and not host.text(path).startswith("#!")), ""

@@ -150,7 +150,7 @@ class StackCluster(HostControl, FeaturedServers):
             path
             for name in ("run/postgresql", "tmp", "run/outlast")
             if (path := root / name / f".s.PGSQL.{port}").exists()
-            and not any(one.is_symlink() for one in (path, path.parent, root / "run"))
+            and not any(entry.is_symlink() for entry in (path, path.parent, root / "run"))
         ]
         return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
 
@@ -375,7 +375,10 @@ class SwitchableStack(StackCluster):
         standbys = [node for node in view.nodes if node.role is Role.STANDBY and node.state != "unreachable"]
         if not standbys:
             raise ClusterError(f"cannot {verb}: no standby is reachable")
-        node = target or max(standbys, key=lambda one: (one.sync in ("sync", "quorum"), one.lsn or 0)).name
+        node = (
+            target
+            or max(standbys, key=lambda standby: (standby.sync in ("sync", "quorum"), standby.lsn or 0)).name
+        )
         facts = self.facts["hosts"][node]
         if self.facts["manager"] == "patroni":
             candidate = ["--candidate", facts["member"]] if target or verb == "failover" else []

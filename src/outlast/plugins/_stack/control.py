@@ -51,7 +51,9 @@ class HostControl(ABC):
 
     def dcs_program(self) -> str:
         """Return the name of the DCS, or ""."""
-        return next((name for one in self.spec.dcs for name in STORES if name in self.services(one.name)), "")
+        return next(
+            (name for member in self.spec.dcs for name in STORES if name in self.services(member.name)), ""
+        )
 
     def command_names(self, program: str) -> Sequence[str]:
         """Return the names that a program may have in the process list."""
@@ -78,7 +80,9 @@ class HostControl(ABC):
             found = await self.lab.hosts[node].processes()
         except HostError:
             return []
-        return [one.pid for one in found if one.name in self.command_names(process) and one.state != "Z"]
+        return [
+            child.pid for child in found if child.name in self.command_names(process) and child.state != "Z"
+        ]
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
         """Translate pids from inside the seal into those of the host's agent."""

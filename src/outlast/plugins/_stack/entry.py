@@ -54,16 +54,16 @@ def virtual_addresses(stack: Stack) -> dict[str, list[str]]:
 def entry_of(stack: Stack) -> str:
     """Return the connection string of the outermost proxy, or else of the servers; at a virtual address if any."""
     listeners = list(listeners_of(stack))
-    inner = {(one.service.program, port) for one in listeners for _, port in one.targets}
+    inner = {(listener.service.program, port) for listener in listeners for _, port in listener.targets}
     outer = [
-        one
-        for one in listeners
-        if not any(port == one.port and program != one.service.program for program, port in inner)
+        listener
+        for listener in listeners
+        if not any(port == listener.port and program != listener.service.program for program, port in inner)
     ] or listeners
     places = [
-        (one.service.host, one.bound, one.port)
-        for one in outer
-        if one.service.program == outer[0].service.program
+        (listener.service.host, listener.bound, listener.port)
+        for listener in outer
+        if listener.service.program == outer[0].service.program
     ]
     witnesses = Deployment(stack).witness_hosts
     servers = [host for host in stack.hosts if host.name not in witnesses]
@@ -162,19 +162,19 @@ def _pgbouncer(service: HostService) -> Listener:
 
 def password_files(stack: Stack) -> Iterator[tuple[HostService, str]]:
     """Yield each pooler with the file in which it looks up passwords."""
-    for one in running(stack, "pgbouncer", "pgpool"):
+    for service in running(stack, "pgbouncer", "pgpool"):
         name = (
-            pgbouncer_in_lab(one).value("auth_file")
-            if one.program == "pgbouncer"
-            else PgpoolInstance.as_run(one).value("pool_passwd")
+            pgbouncer_in_lab(service).value("auth_file")
+            if service.program == "pgbouncer"
+            else PgpoolInstance.as_run(service).value("pool_passwd")
         )
         if name:
-            yield one, name if name.startswith("/") else f"{one.config.rpartition('/')[0]}/{name}"
+            yield service, name if name.startswith("/") else f"{service.config.rpartition('/')[0]}/{name}"
 
 
 def pooler_passwords(stack: Stack) -> dict[str, str]:
     """Return the passwords that the poolers' files state in plain text."""
-    text = "\n".join(one.host.text(path) for one, path in password_files(stack))
+    text = "\n".join(service.host.text(path) for service, path in password_files(stack))
     return dict(
         re.findall(r'(?m)^"(.+?)"\s+"(?!md5|SCRAM-)(.+?)"', text) + re.findall(r"(?m)^(\S+?):TEXT(\S+)", text)
     )

@@ -54,9 +54,9 @@ def uses_raft(stack: Stack) -> bool:
 
 def host_facts(host: StackHost) -> HostFacts:
     """Return a host's programs, and where its PostgreSQL is."""
-    services = {one.program: one for one in services_of(host) if one.program}
+    services = {service.program: service for service in services_of(host) if service.program}
     facts = HostFacts(
-        units={name: one.unit.name for name, one in services.items()},
+        units={name: service.unit.name for name, service in services.items()},
         config="",
         member=host.name,
         port=0,
@@ -107,7 +107,7 @@ def version_of(stack: Stack) -> int | None:
     for service in patroni.services[:1]:
         if version := postgres_version(service, local_config(service).postgresql(patroni.dynamic)):
             return version
-    for host in (one.host for one in running(stack, "patroni", "postgres")[:1]):
+    for host in (service.host for service in running(stack, "patroni", "postgres")[:1]):
         text = code_of(statements(host))  # a unit or a script may name the programs
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
             return int(found[1])
@@ -131,7 +131,7 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
         return "strict" if dynamic.is_strict else "on"
     key = "synchronous_standby_names"
     stated = [
-        *(one.settings().get(key) for one in running(stack, "postgres")),
+        *(service.settings().get(key) for service in running(stack, "postgres")),
         *(cluster.parameters_on(service)[key].text for service in cluster.services),
     ]
     names = str(next(filter(None, stated), ""))
@@ -143,7 +143,9 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
     if nodes := running(stack, "patroni"):
         timing = Deployment(stack).patroni.dynamic.timing
         yield from ((key, float(timing[key])) for key in ("ttl", "loop_wait"))
-        if {one.host.name for one in nodes} & {one.host.name for one in running(stack, *STORES)}:
+        if {service.host.name for service in nodes} & {
+            service.host.name for service in running(stack, *STORES)
+        }:
             yield "retry_timeout for a DCS member on the same host", float(timing["retry_timeout"])
     deployment = Deployment(stack)
     # The slowest node decides, because it may be the one to notice the failure.

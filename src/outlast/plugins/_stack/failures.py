@@ -47,7 +47,7 @@ class StackFailures(FailureCatalog):
 
     def unseen_loop_s(self) -> float:
         """Return the period of repmgrd's or Pgpool-II's check."""
-        return max((one.unseen_loop_s for one in self._modelled.values()), default=0)
+        return max((failure.unseen_loop_s for failure in self._modelled.values()), default=0)
 
     def candidates(self) -> list[str]:
         """Leave out the standbys whose tags or priorities forbid a promotion, unless that leaves none to try."""
@@ -142,7 +142,9 @@ class StackFailures(FailureCatalog):
                 down = step("dcs_kill", "dcs-majority", down_s)
             yield self.survived("dcs-down", "The DCS loses its quorum", down, outage_s=4)
         nodes = {node.name: frozenset(self._facts["hosts"][node.name]["units"]) for node in self.spec.nodes}
-        dedicated = [one.name for one in self.spec.dcs if len(self._facts["hosts"][one.name]["units"]) == 1]
+        dedicated = [
+            member.name for member in self.spec.dcs if len(self._facts["hosts"][member.name]["units"]) == 1
+        ]
         if dedicated and len(self.spec.dcs) > 1:
             yield self._dcs_host_lost(dedicated[0])
         kinds = {nodes[node.name]: node.name for node in reversed(self.standbys)}
@@ -166,14 +168,14 @@ class StackFailures(FailureCatalog):
     def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known weaknesses of the settings."""
         pools = self._hosts_of("pgpool")
-        for name, one in self._modelled.items():
-            timeline = one.drill.timeline
+        for name, failure in self._modelled.items():
+            timeline = failure.drill.timeline
             if name == "balancer-loses-primary":
                 if self.spec.primary().name in pools:
                     continue  # the primary's partition is the same failure
                 timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
-            if one.origin == "weakness" and name != "client-without-timeouts":
-                yield replace(one, drill=replace(one.drill, route=self.route, timeline=timeline))
+            if failure.origin == "weakness" and name != "client-without-timeouts":
+                yield replace(failure, drill=replace(failure.drill, route=self.route, timeline=timeline))
 
     def failures(self) -> Iterator[FailureMode]:
         """Add the failures of services. Leave out the switchover of a manager that has no command for it."""

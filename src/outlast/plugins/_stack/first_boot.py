@@ -44,7 +44,7 @@ _WITHOUT_REPMGR: Final = RepmgrNode(FileSettings(FileSetting("repmgr", "")))
 def supply_first_boots(stack: Stack) -> None:
     """Give a script to each host that runs PostgreSQL without Patroni, unless it has one."""
     complete = with_units(stack)
-    names = {one.host.name for one in running(complete, "postgres")}
+    names = {service.host.name for service in running(complete, "postgres")}
     servers = {host.name: _NewServer(host) for host in complete.hosts if host.name in names}
     lacking = [host for host in stack.hosts if host.name in names and FIRST_BOOT not in host.files]
     if not lacking or running(complete, "patroni"):
@@ -52,7 +52,7 @@ def supply_first_boots(stack: Stack) -> None:
     primary = next(iter(servers.values()))
     passwords = {
         user: password_of(complete, user)
-        for user in ("postgres", *(one.replicator for one in servers.values()))
+        for user in ("postgres", *(server.replicator for server in servers.values()))
     }
     passwords |= pgpool_logins(complete)
     if primary.repmgrd:
@@ -92,12 +92,17 @@ class _NewServer:
     """A host whose PostgreSQL has no data yet. settings: with those of ALTER SYSTEM. upstream: its primary_conninfo."""
 
     def __init__(self, host: StackHost) -> None:
-        services, facts = {one.program: one for one in services_of(host)}, host_facts(host)
+        services, facts = {service.program: service for service in services_of(host)}, host_facts(host)
         self.host, self.data, self.port = host, facts["data"].rstrip("/"), facts["port"]
         self.postgres = services["postgres"]
         # A node is registered even if its repmgrd does not run.
         self.repmgrd = next(
-            (one for one in configured_services(host) if one.program == "repmgrd" and one.config), None
+            (
+                service
+                for service in configured_services(host)
+                if service.program == "repmgrd" and service.config
+            ),
+            None,
         )
         altered = replace(self.postgres, config=f"{self.data}/postgresql.auto.conf")
         self.settings = self.postgres.settings() | altered.settings()
@@ -122,7 +127,7 @@ class _NewServer:
     def follows(self, stack: Stack, primary: _NewServer) -> bool:
         """Return whether its files name no other upstream than the primary."""
         address = stack.address_of(self.upstream.get("host", primary.host.name))
-        return any(address == str(one.ip) for one in primary.host.addresses)
+        return any(address == str(interface.ip) for interface in primary.host.addresses)
 
     def script(self, stack: Stack, primary: _NewServer, passwords: Mapping[str, str]) -> Iterator[str]:
         """Yield the lines of its script."""

@@ -56,11 +56,15 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
     changes = _file_changes(corrected, others) if others else ()
     both = patched(_by_path(changes), patched(_by_path(corrections)))
     edited = [
-        _change(one.file, both.content(one.file) or b"", one.steps) if one.diff else one for one in changes
+        _change(change.file, both.content(change.file) or b"", change.steps) if change.diff else change
+        for change in changes
     ]
     # The corrections' steps come last, because a reload among them must not be what turns on a watchdog.
-    steps = tuple(dict.fromkeys(step for one in corrections for step in one.steps))
-    unique = [*edited, *(replace(one, steps=()) for one in corrections if both.content(one.file) is None)]
+    steps = tuple(dict.fromkeys(step for change in corrections for step in change.steps))
+    unique = [
+        *edited,
+        *(replace(change, steps=()) for change in corrections if both.content(change.file) is None),
+    ]
     if unique:
         unique[0] = replace(unique[0], steps=(*_dynamic_steps(spec, corrected), *unique[0].steps))
         unique[-1] = replace(unique[-1], steps=(*unique[-1].steps, *steps))
@@ -109,7 +113,7 @@ def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
     items = [item for item in found if item.severity == "error" or item.rule in rules]
     for file, content in corrected_files(files, rules, ignore, cluster).items():
         steps = (
-            f"(untested) {one.summary.rstrip('.')}. {one.correction}" for one in items if one.file == file
+            f"(untested) {item.summary.rstrip('.')}. {item.correction}" for item in items if item.file == file
         )
         with suppress(NotEditableError):  # the line holds a secret
             changes.append(_change(file, content, tuple(steps)))

@@ -112,7 +112,7 @@ def _note_commands(
     lines = [(line.line, line.text) for line in command_lines(file.text)]
     lines += [(command.line or 1, command.text) for command in commands if command.file == file.origin]
     for number, command in lines:
-        for program in (one.program for one in invocations(command)):
+        for program in (invocation.program for invocation in invocations(command)):
             if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
                 stack.differ(
                     file.origin,

@@ -52,7 +52,7 @@ async def run_on(
 
 async def boot(host: Host) -> bool:
     """Boot a host that is powered on, unless it runs. Return whether it was booted."""
-    if any(one.name == FIRMWARE for one in await host.processes()):
+    if any(process.name == FIRMWARE for process in await host.processes()):
         return False
     await host.spawn(
         Program(FIRMWARE, [f"{firmware.__name__}:main"], "log/firmware.log", module=True, host_time=False)
@@ -75,7 +75,7 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
     taken = {
         *stack.names.values(),
         *virtual,
-        *(str(one.ip) for host in stack.hosts for one in host.addresses),
+        *(str(interface.ip) for host in stack.hosts for interface in host.addresses),
     }
     text = "\n".join(map(statements, stack.hosts))
 
@@ -92,7 +92,8 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
     taken.add(str(client.ip))
     networks = list(
         dict.fromkeys(
-            one.network for one in (*(one for host in stack.hosts for one in host.addresses), client)
+            interface.network
+            for interface in (*(interface for host in stack.hosts for interface in host.addresses), client)
         )
     )
     routes = [*map(str, networks), *virtual]

@@ -156,12 +156,13 @@ class Installation:
 
     async def _start(self, host: StackHost, *later: str) -> None:
         services = self._services[host.name]
-        waiting = {one.unit.name for one in services if one.program in later}
+        waiting = {service.unit.name for service in services if service.program in later}
         for _ in services:
             waiting |= {
-                one.unit.name
-                for one in services
-                if one.program not in _SERVERS and waiting & set(one.unit.related("After", "Requires"))
+                service.unit.name
+                for service in services
+                if service.program not in _SERVERS
+                and waiting & set(service.unit.related("After", "Requires"))
             }
         await hosts.run_on(self._lab.hosts[host.name], "outlast-install", *waiting, timeout_s=STEP_S)
 
@@ -180,9 +181,9 @@ class Installation:
 
             async def unwatched() -> str:
                 return ", ".join(
-                    one.host.name
-                    for one in watchdogs
-                    if "lifecheck started" not in self._logs.text(one.host, "pgpool")
+                    service.host.name
+                    for service in watchdogs
+                    if "lifecheck started" not in self._logs.text(service.host, "pgpool")
                 )
 
             self._progress("waiting for Pgpool-II's life check, which starts after ten times wd_interval")
@@ -232,7 +233,9 @@ class Installation:
     async def _restore_files(self, host: StackHost) -> bool:
         """Put a node's own files into its new directories and reload. Return whether it has any."""
         data = self._cluster.facts["hosts"][host.name]["data"]
-        patroni = next((one for one in self._services[host.name] if one.program == "patroni"), None)
+        patroni = next(
+            (service for service in self._services[host.name] if service.program == "patroni"), None
+        )
         places = {DATA_FILES: data, CONFIG_FILES: config_directory(patroni) if patroni else ""}
         places = {held: place for held, place in places.items() if host.matching(f"{held}/*")}
         for held, place in places.items():
@@ -334,7 +337,7 @@ class Installation:
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
         # Patroni takes two loops to choose a standby. Until then, one server tells enough.
         if awaits_sync and (first := (await cluster.sighting(cluster.spec.nodes[0])).survey):
-            states = [one.sync for one in first.standbys if one.state == "streaming"]
+            states = [standby.sync for standby in first.standbys if standby.state == "streaming"]
             if states == ["async"] * (len(self._nodes) - 1):
                 return _NO_SYNC
         view = await cluster.view()
@@ -400,7 +403,9 @@ class Installation:
             await asyncio.sleep(poll_interval_s(POLL_S))
             for host in self._stack.hosts:
                 failed = self._logs.text(host, FAILED).split()
-                for service in (one for one in self._services[host.name] if one.unit.name in failed):
+                for service in (
+                    service for service in self._services[host.name] if service.unit.name in failed
+                ):
                     await asyncio.sleep(2 * FOLLOW_S)  # its log file is read with a delay
                     raise ClusterError(self._logs.failure_of(service))
                 if _CANNOT_START.search(self._logs.text(host, "postgresql")):

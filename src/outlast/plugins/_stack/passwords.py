@@ -35,7 +35,9 @@ def password_of(stack: Stack, user: str) -> str:
     found = [dict(logins(stack).values()).get(user), *(word for role, word in _checks(stack) if role == user)]
     for files, pattern in places:
         text = "\n".join(host.text(path) for host in stack.hosts for path in host.matching(files))
-        found += [re.sub(r"\\([\\:])", r"\1", one) for one in re.findall(pattern, text, re.MULTILINE)]
+        found += [
+            re.sub(r"\\([\\:])", r"\1", password) for password in re.findall(pattern, text, re.MULTILINE)
+        ]
     return next(filter(None, found), RANDOM_PASSWORD)
 
 

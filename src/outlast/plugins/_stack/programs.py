@@ -119,7 +119,7 @@ def postgres_for(
             for repmgrd in layer.glob(f"lib/postgresql/{version or '*'}/bin/repmgrd"):
                 directory = _on_host(repmgrd.parent)
                 unpacked = PostgresInstall(directory.parent.name, directory, "machine")
-                return next((one for one in installed() if one.bin_dir == directory), unpacked)
+                return next((build for build in installed() if build.bin_dir == directory), unpacked)
         others = [path.parts[-3] for layer in layers() for path in layer.glob("lib/postgresql/*/bin/repmgrd")]
         raise UnavailableError(
             f"this machine has repmgr only for PostgreSQL {others[0]}; add --set version={others[0]}, or install "
@@ -133,8 +133,10 @@ def postgres_for(
         set(re.findall(r"[\w-]+", " ".join(lists).replace("$libdir/", "").replace(".so", ""))) - {"null"}
     )
     if version is None and libraries:
-        version = next((one.major for one in installed(own) if all(map(one.has_library, libraries))), None)
-    if version and not own and not any(one.major == version for one in installed()):
+        version = next(
+            (build.major for build in installed(own) if all(map(build.has_library, libraries))), None
+        )
+    if version and not own and not any(build.major == version for build in installed()):
         raise UnavailableError(
             f"this machine lacks PostgreSQL {version}; run: outlast install postgresql {version}"
         )
@@ -164,7 +166,11 @@ def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
     text = "\n".join(map(statements, stack.hosts))
     needed = {
         "ip",
-        *(one.program for one in running(stack, *_DAEMONS) if "".join(one.argv[:1]) not in one.host.files),
+        *(
+            service.program
+            for service in running(stack, *_DAEMONS)
+            if "".join(service.argv[:1]) not in service.host.files
+        ),
     }
     needed |= {
         *re.findall(r"\b(arping|ping|killall|rsync) -", text),
@@ -172,7 +178,7 @@ def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
     }
     needed |= (
         {"ping", "arping"}
-        if any(one.settings().get("delegate_ip") for one in running(stack, "pgpool"))
+        if any(service.settings().get("delegate_ip") for service in running(stack, "pgpool"))
         else set()
     )
     missing = sorted(name for name in needed if name not in given and locate(name) is None)
@@ -241,7 +247,7 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
         elif name not in commands.NAMES and (found := etcd.get(name) or locate(name)):
             links[path] = _on_host(found)
     # With enable_script_security, keepalived ignores a check whose program does not belong to the host's root.
-    for keepalived in (one for one in services_of(host) if one.program == "keepalived"):
+    for keepalived in (service for service in services_of(host) if service.program == "keepalived"):
         for script in keepalived_of(keepalived).scripts.values():
             name = Path(script.command.text.partition(" ")[0]).name
             if name and name not in commands.NAMES and (found := locate(name)):

@@ -79,7 +79,7 @@ def read_stack(
         mark_unread_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
-    stack.gaps += [one for one in stack.differences if one.decisive]
+    stack.gaps += [difference for difference in stack.differences if difference.decisive]
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):
@@ -210,7 +210,7 @@ def _document(
     section = StackFacts(
         files=[str(Path(path).absolute()) for path in paths],
         patch=dict(patch or {}),
-        gap=next((f"{Path(one.place).name}: {one.yours}" for one in stack.gaps), ""),
+        gap=next((f"{Path(gap.place).name}: {gap.yours}" for gap in stack.gaps), ""),
         digest=stack.digest(),
         unobserved=observed.unobserved(stack),
         manager=facts.manager_of(stack),
@@ -248,6 +248,7 @@ def _document(
         "client_route": ROUTE,
         "stack": section,
         "differences": [
-            one.to_document() for one in sorted(stack.differences, key=lambda one: not one.decisive)
+            difference.to_document()
+            for difference in sorted(stack.differences, key=lambda difference: not difference.decisive)
         ],
     }

@@ -68,13 +68,15 @@ def tls_paths(host: StackHost) -> dict[str, bool]:
 
 def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> None:
     """Put the lab's certificates at the stated paths. Each is valid for its host and for the virtual addresses."""
-    others = {str(one.ip) for other in stack.hosts if other is not host for one in other.addresses}
+    others = {
+        str(interface.ip) for other in stack.hosts if other is not host for interface in other.addresses
+    }
     names = [
-        one
+        word
         for name, address in stack.names.items()
         if address not in others
-        for one in (name, address)
-        if "_" not in one
+        for word in (name, address)
+        if "_" not in word
     ]
     pem = authority.issue(host.address, "localhost", "127.0.0.1", *names, *authority.aliases)
     for path, is_authority in tls_paths(host).items():
@@ -133,7 +135,9 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
     if is_supplied_etcd(host):
         logs = []
     wanted = [
-        one for one in dict.fromkeys(directories) if not f"{one}/".startswith(f"{data}/") and "%" not in one
+        directory
+        for directory in dict.fromkeys(directories)
+        if not f"{directory}/".startswith(f"{data}/") and "%" not in directory
     ]
     host.supply(
         SETTINGS,
@@ -155,7 +159,7 @@ def included_directories(host: StackHost) -> Iterator[str]:
 
 def is_supplied_etcd(host: StackHost) -> bool:
     """Return whether a host only runs an etcd that the lab has configured, so that it may be tuned for the lab."""
-    programs = {one.program for one in services_of(host)}
+    programs = {service.program for service in services_of(host)}
     return programs == {"etcd"} and not any(file.origin for file in host.files.values())
 
 

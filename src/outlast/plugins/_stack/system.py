@@ -136,7 +136,9 @@ class AsWrittenSystem(System[StackCluster]):
     def _versions_refusal(self, spec: ClusterSpec) -> str | None:
         """Accept the keys that ``prepare`` sets only with values that it can have given them."""
         versions = STACK.of(spec)["versions"]
-        if not isinstance(versions, dict) or not all(isinstance(one, str) for one in versions.values()):
+        if not isinstance(versions, dict) or not all(
+            isinstance(version, str) for version in versions.values()
+        ):
             return "stack.versions cannot be set; edit versions.txt, or use --bin"
         stack = stack_of(spec)
         modes = {sync_of(stack, version) for version in str(versions.get("Patroni", "")).split(", ")}

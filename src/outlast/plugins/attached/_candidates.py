@@ -69,14 +69,14 @@ class FailoverCandidates:
     @property
     def hint(self) -> str:
         """What to do about a refusal."""
-        corrections = (one.text("correction") for some in self.problems.values() for one in some)
+        corrections = (problem.text("correction") for some in self.problems.values() for problem in some)
         return " ".join(dict.fromkeys(corrections)) or HINT
 
     def rule_out(self, name: str, problems: Sequence[FactProblem]) -> None:
         """Exclude a standby because of some errors, in addition to any earlier ones."""
         own = self.problems.setdefault(name, [])
         own += problems
-        summaries = dict.fromkeys(one.text("summary") for one in own)
+        summaries = dict.fromkeys(problem.text("summary") for problem in own)
         self.excluded[name] = f"cannot take over: {', and '.join(summaries)}"
 
     @property
@@ -149,7 +149,7 @@ async def find_candidates(
 
 def eligibility_reporter(cluster: AttachedServers) -> ReportsEligibility | None:
     """Return the cluster's manager, if it reports which nodes it would promote."""
-    return next((one for one in cluster.witnesses if isinstance(one, ReportsEligibility)), None)
+    return next((witness for witness in cluster.witnesses if isinstance(witness, ReportsEligibility)), None)
 
 
 async def has_known_error(cluster: AttachedServers) -> bool:

@@ -94,7 +94,7 @@ async def as_observed(found: AttachedSpec) -> AttachedSpec:
     cluster = unrecorded(found)
     seen = await cluster.look()
     await cluster.refresh_sync(seen)
-    shown = {one.survey.system_id for one in seen if one.survey}
+    shown = {server.survey.system_id for server in seen if server.survey}
     observed = replace(
         cluster.attached, system_id=found.system_id or (shown.pop() if len(shown) == 1 else "")
     )
@@ -127,8 +127,8 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
         servers_of(attached.clients, "clients")
     cluster = unrecorded(attached)
     seen = await cluster.look()
-    if all(one.survey is None for one in seen):
-        said = "; ".join(f"{one.name} at {one.place}: {one.error}" for one in seen)
+    if all(server.survey is None for server in seen):
+        said = "; ".join(f"{server.name} at {server.place}: {server.error}" for server in seen)
         raise ClusterError(f"cannot connect to any server: {said}", hint=attached.no_answer_hint)
     attached = replace(attached, system_id=_system_id(attached, seen))
     attached = await _with_scope(attached_cluster(cluster.lab, cluster.spec, attached))
@@ -209,16 +209,16 @@ async def _with_scope(cluster: AttachedCluster) -> AttachedSpec:
 
 def _system_id(attached: AttachedSpec, seen: Sequence[ServerSighting]) -> str:
     """Return the system identifier of the servers. Raises ClusterError if they disagree, or differ from the file."""
-    told = {one.survey.system_id: one for one in seen if one.survey is not None}
+    told = {server.survey.system_id: server for server in seen if server.survey is not None}
     if attached.system_id and attached.system_id not in told:
-        one = next(iter(told.values()))
+        server = next(iter(told.values()))
         what = (
-            f"cannot read the system identifier of {one.place}"
+            f"cannot read the system identifier of {server.place}"
             if "" in told
-            else f"the server at {one.place} belongs to a different cluster"
+            else f"the server at {server.place} belongs to a different cluster"
         )
         raise ClusterError(what, hint="to attach it anyway, remove system_id from the cluster file")
     if len(told) > 1:
-        places = " and ".join(f"{one.name} at {one.place}" for one in told.values())
+        places = " and ".join(f"{server.name} at {server.place}" for server in told.values())
         raise ClusterError(f"these servers belong to different clusters: {places}")
     return next(iter(told))

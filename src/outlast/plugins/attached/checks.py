@@ -26,13 +26,13 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
     """Check the servers, leadership, replication and settings. This reads no user table and writes nothing."""
     seen = await cluster.look()
     await cluster.refresh_sync(seen)
-    refused = {name for one in seen if one.survey for name in one.survey.refused}
-    found = describe(tuple(one.place for one in seen), seen, None)
-    mine = [node for node in found.nodes if node.name in {one.name for one in seen}]
+    refused = {name for server in seen if server.survey for name in server.survey.refused}
+    found = describe(tuple(server.place for server in seen), seen, None)
+    mine = [node for node in found.nodes if node.name in {server.name for server in seen}]
     silent = [
-        Diagnosis("servers answer", CheckState.BAD, f"{one.name} at {one.place}: {one.error}")
-        for one in seen
-        if one.survey is None
+        Diagnosis("servers answer", CheckState.BAD, f"{server.name} at {server.place}: {server.error}")
+        for server in seen
+        if server.survey is None
     ]
     return [
         *(
@@ -48,7 +48,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         await _leader(cluster, found),
         _failover(found, mine, refused),
         # Unreachable servers have a check of their own, above.
-        *_remarks(describe(found.asked, [one for one in seen if one.survey], None).remarks),
+        *_remarks(describe(found.asked, [server for server in seen if server.survey], None).remarks),
         *await _machines_and_failover(cluster),
     ]
 

@@ -156,7 +156,7 @@ class AttachedServers(FeaturedServers):
             seen: Fresh probe results, to avoid probing the servers again.
         """
         attachment = self.attached.attachment
-        ours = [one for one in seen or await self.look() if self._is_ours(one)]
+        ours = [server for server in seen or await self.look() if self._is_ours(server)]
         self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.reached().access))
         self.attached = replace(self.attached, sync=sync.mode)
         if sync.mode != UNKNOWN:
@@ -169,8 +169,10 @@ class AttachedServers(FeaturedServers):
 
     async def view(self) -> ClusterView:
         """Return the cluster's current state. A server from a different cluster counts as unreachable."""
-        seen = [one if self._is_ours(one) else replace(one, survey=None) for one in await self.look()]
-        return as_view(describe(tuple(one.place for one in seen), seen, None), self._nodes)
+        seen = [
+            server if self._is_ours(server) else replace(server, survey=None) for server in await self.look()
+        ]
+        return as_view(describe(tuple(server.place for server in seen), seen, None), self._nodes)
 
     async def primary(self) -> str | None:
         """Return the node that accepts writes; of several, the one on the newest timeline."""

@@ -62,27 +62,32 @@ async def discover_project(
     running = await asyncio.to_thread(containers, project)
     managers = ATTACHMENTS.values()
     logins = [manager.monitor for manager in managers if manager.monitor]
-    monitors = [(one, login) for one in running for login in logins if _runs(one, login.process)]
+    monitors = [
+        (container, login) for container in running for login in logins if _runs(container, login.process)
+    ]
     programs = (*(re.escape(manager.process) for manager in managers if manager.process), *_JOINING)
     joining = re.compile(rf"\b({'|'.join(programs)})(:| |$)")
     servers = [
-        one for one in running if _runs(one, _SERVER) and not any(one is other for other, _ in monitors)
+        container
+        for container in running
+        if _runs(container, _SERVER) and not any(container is other for other, _ in monitors)
     ]
     if not servers:
         what = "has no running PostgreSQL server" if running else "has no running containers"
         raise ClusterError(
             f"the Compose project {project} {what}", hint="list the running projects with docker compose ls"
         )
-    for one in running:
-        if whole and _runs(one, joining) and not _runs(one, _SERVER):
+    for candidate in running:
+        if whole and _runs(candidate, joining) and not _runs(candidate, _SERVER):
             raise ClusterError(
-                f"PostgreSQL has not started in {one.name}", hint=f"check docker logs {one.name}"
+                f"PostgreSQL has not started in {candidate.name}", hint=f"check docker logs {candidate.name}"
             )
-    places = {await asyncio.to_thread(_place, one): one for one in servers}
+    places = {await asyncio.to_thread(_place, container): container for container in servers}
     user = os.environ.get("PGUSER") or next(iter(_logins(servers)), "postgres")
     sources = [_dsn(list(places), user, os.environ.get("PGDATABASE", "postgres"))]
     sources += [
-        _dsn([_place(one)], next(iter(_logins([one])), login.user), login.database) for one, login in monitors
+        _dsn([_place(container)], next(iter(_logins([container])), login.user), login.database)
+        for container, login in monitors
     ]
     with tempfile.NamedTemporaryFile("w") as passfile:
         own = {"passfile": passfile.name} if passfile.write(passwords(running)) else {}
@@ -117,10 +122,10 @@ def passwords(running: Sequence[ProjectContainer]) -> str:
         return ""
     lines = [
         (host, "*", "*", user, password)
-        for one in running
-        for host in (*one.addresses, *(place[0] for place in one.ports.values() if place))
+        for container in running
+        for host in (*container.addresses, *(place[0] for place in container.ports.values() if place))
         for user, password in (
-            _logins([one]) or _logins(running)
+            _logins([container]) or _logins(running)
         ).items()  # a standby's environment may have no password
     ]
     return "".join(":".join(re.sub(r"[:\\]", r"\\\g<0>", word) for word in line) + "\n" for line in lines)
@@ -130,9 +135,11 @@ def _logins(running: Sequence[ProjectContainer]) -> Mapping[str, str]:
     logins: dict[str, str] = {}
     own = (pair for manager in ATTACHMENTS.values() for pair in manager.superusers.items())
     for password, user in (*own, *SUPERUSERS.items()):
-        for one in running:
-            if one.environment.get(password):
-                logins.setdefault(one.environment.get(user) or "postgres", one.environment[password])
+        for container in running:
+            if container.environment.get(password):
+                logins.setdefault(
+                    container.environment.get(user) or "postgres", container.environment[password]
+                )
     return logins
 
 

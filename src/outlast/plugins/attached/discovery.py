@@ -74,7 +74,9 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
     if located := await discover_on_platform(sources, PlatformRequest("", name, tls=found.tls)):
         return await as_observed(located)
     for source in sorted(sources, key=lambda source: source.startswith(URL), reverse=True):
-        if manager := next((one for one in ATTACHMENTS.values() if one.recognises(source)), None):
+        if manager := next(
+            (attachment for attachment in ATTACHMENTS.values() if attachment.recognises(source)), None
+        ):
             await manager.ask(source, found)
         else:
             found.params = servers_of(source, "DSN")[0]
@@ -187,11 +189,11 @@ async def _prefer_listed(found: _Findings) -> None:
 
 async def _share_a_server(given: _Findings, listed: _Findings) -> bool:
     (ours, _), (theirs, _) = await asyncio.gather(
-        *(identify_all(_server_dsns(one)) for one in (given, listed))
+        *(identify_all(_server_dsns(cluster)) for cluster in (given, listed))
     )
     return any(
-        one.system_id == other.system_id and not one.started_otherwise(other.started)
-        for one in ours.values()
+        server.system_id == other.system_id and not server.started_otherwise(other.started)
+        for server in ours.values()
         for other in theirs.values()
     )
 
@@ -199,10 +201,19 @@ async def _share_a_server(given: _Findings, listed: _Findings) -> bool:
 def _spec(found: _Findings, name: str | None) -> AttachedSpec:
     params = found.params
     usual = defaults(params.get("service"))
-    nodes = [_node(node, found.members) for node in found.cluster.nodes if node.port] if found.cluster else [
-        AttachedNode(name=as_name(one.name), host=one.host, port=one.port, api=one.api, via=one.via or "")
-        for one in found.members
-    ]  # fmt: skip
+    if found.cluster:
+        nodes = [_node(node, found.members) for node in found.cluster.nodes if node.port]
+    else:
+        nodes = [
+            AttachedNode(
+                name=as_name(member.name),
+                host=member.host,
+                port=member.port,
+                api=member.api,
+                via=member.via or "",
+            )
+            for member in found.members
+        ]
     own = {key: value for key, value in params.items() if key not in _PER_SERVER}
     if found.cluster is None:
         # never send a cleartext password to an address that the user did not give
@@ -258,5 +269,7 @@ def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[Listed
     The addresses that the manager reports then belong to another network, and may lead to other machines
     here.
     """
-    forwarded = [one.api for one in listed if one.api and is_local(urlsplit(one.api).hostname or "")]
+    forwarded = [
+        member.api for member in listed if member.api and is_local(urlsplit(member.api).hostname or "")
+    ]
     return "" if forwarded and is_local(node.address) and member.api not in forwarded else member.api

@@ -39,16 +39,16 @@ def environment(attached: AttachedSpec, node: str | None) -> dict[str, str]:
 
     No password is added: libpq finds it where the user keeps it. Raises ConfigError for an unknown node.
     """
-    nodes = [one for one in attached.nodes if node in (None, one.name)]
+    nodes = [listed for listed in attached.nodes if node in (None, listed.name)]
     if not nodes:
-        names = ", ".join(one.name for one in attached.nodes)
+        names = ", ".join(listed.name for listed in attached.nodes)
         raise ConfigError(f"unknown node {node}", hint=f"nodes: {names}")
     told = {
         **attached.connection,
         "user": attached.user,
         "dbname": attached.database,
-        "host": ",".join(one.host for one in nodes),
-        "port": ",".join(str(one.port) for one in nodes),
+        "host": ",".join(listed.host for listed in nodes),
+        "port": ",".join(str(listed.port) for listed in nodes),
         "target_session_attrs": "read-write" if node is None else "any",
         "connect_timeout": "5",
     }

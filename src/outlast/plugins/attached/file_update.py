@@ -40,7 +40,9 @@ class StatedOptions:
     def states(self, parameter: str, value: str) -> bool:
         """Return whether a connection string gives a parameter this value, itself or through a service."""
         dsns = [
-            conninfo_to_dict(one) for one in self.sources if "://" not in one or one.startswith("postgres")
+            conninfo_to_dict(source)
+            for source in self.sources
+            if "://" not in source or source.startswith("postgres")
         ]
         return any(dsn.get(parameter) == value or "service" in dsn for dsn in dsns)
 
@@ -214,9 +216,15 @@ def _counterpart(
     node: AttachedNode, found: Collection[AttachedNode], old: Collection[AttachedNode]
 ) -> AttachedNode | None:
     """Return the discovered server at a node's address, or else the one with its name at a new address."""
-    taken = {(one.host, one.port) for one in old}
-    at_address = (one for one in found if (one.host, one.port) == (node.host, node.port))
-    named = (one for one in found if one.name == node.name and (one.host, one.port) not in taken)
+    taken = {(node.host, node.port) for node in old}
+    at_address = (
+        candidate for candidate in found if (candidate.host, candidate.port) == (node.host, node.port)
+    )
+    named = (
+        candidate
+        for candidate in found
+        if candidate.name == node.name and (candidate.host, candidate.port) not in taken
+    )
     return next(at_address, None) or next(named, None)
 
 
@@ -225,7 +233,7 @@ async def _nodes(
 ) -> tuple[AttachedNode, ...]:
     """Return the file's nodes, then the new ones. An address in the file is kept as long as it works."""
     seen = await unrecorded(old).look()
-    answering = {one.name for one in seen if one.survey and one.survey.system_id == old.system_id}
+    answering = {server.name for server in seen if server.survey and server.survey.system_id == old.system_id}
     nodes, left = [], list(found.nodes)
     for node in old.nodes:
         new = _counterpart(node, left, old.nodes)
@@ -283,7 +291,7 @@ def _apply(target: MutableMapping[str, Any], before: Mapping[str, Any], after: M
     for key in before.keys() - after.keys():
         target.pop(key, None)
     for key, value in after.items():
-        if all(isinstance(one, dict) for one in (target.get(key), before.get(key), value)):
+        if all(isinstance(item, dict) for item in (target.get(key), before.get(key), value)):
             _apply(target[key], before[key], value)
         elif key == "hosts" and key in before:  # new hosts come last, and none is removed
             for written, was, now in zip(target[key], before[key], value, strict=False):

@@ -171,7 +171,9 @@ class IdentityCheck:
         reached = await identify(dsn)
         self._check_system_id("the client connection string", reached)
         # A proxy may send a read to a standby that is not attached.
-        if not reached.is_standby and all(one.started_otherwise(reached.started) for one in servers.values()):
+        if not reached.is_standby and all(
+            server.started_otherwise(reached.started) for server in servers.values()
+        ):
             raise WrongTargetError(
                 "the client connection string points to a primary that is not an attached node, possibly in a clone "
                 "of this cluster",

@@ -220,14 +220,14 @@ async def _with_passwords(attached: AttachedSpec) -> AsyncIterator[AttachedSpec]
 
 async def _observed(cluster: AttachedCluster) -> LiveImporter:
     attached, seen = cluster.attached, await cluster.look()
-    if all(one.survey is None for one in seen):
-        errors = "; ".join(f"{one.name}: {one.error}" for one in seen)
+    if all(server.survey is None for server in seen):
+        errors = "; ".join(f"{server.name}: {server.error}" for server in seen)
         raise ClusterError(
             f"cannot connect to any server of {attached.name}: {errors}", hint=attached.no_answer_hint
         )
-    await cluster.verify([one.name for one in seen if one.survey])
+    await cluster.verify([server.name for server in seen if server.survey])
     primary = await cluster.primary()
-    if primary is None or all(one.survey is None for one in seen if one.name == primary):
+    if primary is None or all(server.survey is None for server in seen if server.name == primary):
         raise ClusterError(
             f"cannot read the settings of {attached.name}: no primary is reachable",
             hint="try again when the cluster is healthy, or pass its configuration files instead",
@@ -239,7 +239,7 @@ async def _observed(cluster: AttachedCluster) -> LiveImporter:
             await attached.attachment.read_configuration(cluster.reached().access, connection, live)
         elif attached.manager_name == NO_MANAGER:
             await _find_manager(cluster.reached(), connection, live)
-    return LiveImporter(attached, live, {one.name: one.survey for one in seen}, primary, parameters)
+    return LiveImporter(attached, live, {server.name: server.survey for server in seen}, primary, parameters)
 
 
 async def _find_manager(attached: AttachedSpec, connection: Connection, live: LiveConfiguration) -> None:

@@ -61,4 +61,4 @@ PLATFORMS = Registry[Platform]("platforms", Platform)
 
 def platform_of(source: str) -> Platform | None:
     """Return the platform whose URL a source is, if any."""
-    return next((one for one in PLATFORMS.values() if source.startswith(one.scheme)), None)
+    return next((platform for platform in PLATFORMS.values() if source.startswith(platform.scheme)), None)

@@ -118,7 +118,7 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
     """Await ``work``. If a limit is exceeded, cancel it, wait for its cleanup, and raise AbortedError."""
     began_ns = now_ns()
     watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns)
-    tasks = [asyncio.create_task(one) for one in (work, *watches)]
+    tasks = [asyncio.create_task(coroutine) for coroutine in (work, *watches)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -158,11 +158,13 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
         if limits.duration_s and load_s > limits.duration_s + _LAST_HEAL_S and journal.entries(cluster.lab):
             _hold("limits.duration", load_s, limits.duration_s)
         _hold(
-            "limits.operations", sum(one.ok for one in counts) + probe.refreshed().commits, limits.operations
+            "limits.operations",
+            sum(count.ok for count in counts) + probe.refreshed().commits,
+            limits.operations,
         )
         # Standbys refuse every write of the clients that are pinned to them.
         application = [worker for worker in counts if not is_probe_name(worker.worker)] or counts
-        _hold("abort_when.errors", sum(one.fail + one.info for one in application), abort_when.errors)
+        _hold("abort_when.errors", sum(count.fail + count.info for count in application), abort_when.errors)
         await check_alerts(abort_when)
         usage = await _sample(cluster, recordings)
         _hold("limits.disk_mb", max(size_mb for size_mb, _ in usage), limits.disk_mb)

@@ -197,7 +197,7 @@ def _manager(value: object) -> str:
         return value
     names = [
         NO_MANAGER,
-        *(name for name, one in ATTACHMENTS.items() if isinstance(one, SwitchoverAttachment)),
+        *(name for name, attachment in ATTACHMENTS.items() if isinstance(attachment, SwitchoverAttachment)),
     ]
     hint = did_you_mean(value, names) if isinstance(value, str) else None
     raise problem(f"must be one of {', '.join(names)}, got {kind_of(value)}", hint=hint)

@@ -86,8 +86,8 @@ async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncRead
     if isinstance(manager, HasSyncPolicy):
         with contextlib.suppress(OSError):
             policy = await manager.sync_policy()
-    primaries = [one.survey for one in seen if one.survey and not one.survey.view.in_recovery]
-    newest = max(primaries, key=lambda one: one.view.timeline, default=None)
+    primaries = [server.survey for server in seen if server.survey and not server.survey.view.in_recovery]
+    newest = max(primaries, key=lambda survey: survey.view.timeline, default=None)
     return reading_of(newest.settings if newest else {}, policy)
 
 

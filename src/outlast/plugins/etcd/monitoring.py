@@ -25,7 +25,9 @@ def members_job(members: Sequence[NodeSpec]) -> ScrapeJob:
 
 def with_members(config: ExporterConfig, members: Sequence[NodeSpec]) -> ExporterConfig:
     """Return the exporter's configuration with these members as its consensus store."""
-    return replace(config, dcs=tuple(ExporterTarget(one.name, one.address, CLIENT_PORT) for one in members))
+    return replace(
+        config, dcs=tuple(ExporterTarget(member.name, member.address, CLIENT_PORT) for member in members)
+    )
 
 
 MONITORING: Final = SystemMonitoring(

@@ -88,7 +88,7 @@ class LogTransactions:
         """
         ops = history.ops
         each = [_transaction(ops, index) for index in np.flatnonzero(ops.f_is(_WORKLOAD)).tolist()]
-        outcomes = Counter(one.outcome for one in each)
+        outcomes = Counter(transaction.outcome for transaction in each)
         if not outcomes[Outcome.OK]:
             return nothing_acknowledged(self.name)
         if history.final is None or _WORKLOAD not in history.final.values:
@@ -98,7 +98,7 @@ class LogTransactions:
             list(zip(offsets.tolist(), values.tolist(), strict=True))
             for values, offsets in (read[str(number)] for number in range(len(read)))
         )
-        senders = {one.number: one for one in each}
+        senders = {transaction.number: transaction for transaction in each}
         anomalies = chain(
             _sends(senders, logs),
             _order(ops, senders, logs),
@@ -144,33 +144,33 @@ def _sends(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
                     f"message {number} is duplicated at offsets {first} and {offset} of partition {partition}",
                     (sender.op,),
                 )
-    for number, one in senders.items():
+    for number, transaction in senders.items():
         there = places.get(number, {})
-        if one.outcome is Outcome.OK and one.partitions and not there:
+        if transaction.outcome is Outcome.OK and transaction.partitions and not there:
             yield (
                 "lost",
                 f"message {number} was committed, but is missing from all of its partitions",
-                (one.op,),
+                (transaction.op,),
             )
-        if one.outcome is Outcome.FAIL and there:
+        if transaction.outcome is Outcome.FAIL and there:
             yield (
                 "aborted-read",
                 f"message {number} was never committed, but appears in partitions {sorted(there)}",
-                (one.op,),
+                (transaction.op,),
             )
-        if 0 < len(there) < len(one.partitions):
+        if 0 < len(there) < len(transaction.partitions):
             yield (
                 "torn",
                 (
-                    f"message {number} was sent to partitions {sorted(one.partitions)}, but appears only in "
+                    f"message {number} was sent to partitions {sorted(transaction.partitions)}, but appears only in "
                     f"{sorted(there)}"
                 ),
-                (one.op,),
+                (transaction.op,),
             )
-        for partition, offset in zip(one.partitions, one.offsets, strict=False):
+        for partition, offset in zip(transaction.partitions, transaction.offsets, strict=False):
             if there.get(partition, offset) != offset:
                 message = f"message {number} was acknowledged at offset {offset} of partition {partition}"
-                yield "moved", f"{message}, but is now at offset {there[partition]}", (one.op,)
+                yield "moved", f"{message}, but is now at offset {there[partition]}", (transaction.op,)
 
 
 def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
@@ -178,34 +178,34 @@ def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages])
     for partition, log in enumerate(logs):
         sent = [senders[number] for number in dict.fromkeys(number for _, number in log) if number in senders]
         last: dict[int, _LogTransaction] = {}
-        for one in sent:
-            before = last.get(process := int(ops.process[one.op]), one)
-            if before.op > one.op:
+        for transaction in sent:
+            before = last.get(process := int(ops.process[transaction.op]), transaction)
+            if before.op > transaction.op:
                 message = (
-                    f"message {before.number} precedes message {one.number} in partition {partition}, but was sent "
-                    "after it"
+                    f"message {before.number} precedes message {transaction.number} in partition {partition}, "
+                    "but was sent after it"
                 )
-                yield "nonmonotonic-send", message, (one.op, before.op)
-            last[process] = one
-        committed = [one for one in sent if one.outcome is Outcome.OK]
-        index = np.array([one.op for one in committed], dtype=np.int64)
+                yield "nonmonotonic-send", message, (transaction.op, before.op)
+            last[process] = transaction
+        committed = [transaction for transaction in sent if transaction.outcome is Outcome.OK]
+        index = np.array([transaction.op for transaction in committed], dtype=np.int64)
         for place in sent_too_late(ops.invoke_pos[index], ops.complete_pos[index]).tolist():
-            one = committed[place]
+            transaction = committed[place]
             message = (
-                f"message {one.number} precedes a message in partition {partition} that was committed before its "
-                "transaction began"
+                f"message {transaction.number} precedes a message in partition {partition} that was committed "
+                "before its transaction began"
             )
-            yield "reordered", message, (one.op,)
+            yield "reordered", message, (transaction.op,)
 
 
 def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
     """Yield the anomalies in which a poll differs from its partition or rewinds. Each partition has one consumer."""
     present = [{number for _, number in log} for log in logs]
     reached: dict[int, tuple[int, int]] = {}
-    for one in senders.values():  # in invocation order
-        if one.poll is None:
+    for transaction in senders.values():  # in invocation order
+        if transaction.poll is None:
             continue
-        partition, start, after, polled = one.poll
+        partition, start, after, polled = transaction.poll
         log = logs[partition]
         due = log[bisect_left(log, (start,)) : bisect_left(log, (after,))]
         for offset, number in sorted(set(polled).difference(due)):
@@ -214,41 +214,47 @@ def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
                 senders.get(number),
             )
             if sender is None or partition not in sender.partitions:
-                yield "phantom", f"{said}, but was never sent", (one.op,)
+                yield "phantom", f"{said}, but was never sent", (transaction.op,)
             elif number in present[partition]:
-                yield "moved", f"{said}, but is now at a different offset", (sender.op, one.op)
+                yield "moved", f"{said}, but is now at a different offset", (sender.op, transaction.op)
             elif sender.outcome is not Outcome.OK:  # otherwise _sends reports it as lost or torn
-                yield "aborted-read", f"{said}, but its transaction did not commit", (sender.op, one.op)
+                yield (
+                    "aborted-read",
+                    f"{said}, but its transaction did not commit",
+                    (sender.op, transaction.op),
+                )
         if skipped := set(due).difference(polled):
             offset, number = min(skipped)
             yield (
                 "poll-skip",
                 f"a poll skipped message {number} at offset {offset} of partition {partition}",
-                (one.op,),
+                (transaction.op,),
             )
         if any(first[0] >= second[0] for first, second in pairwise(polled)):
             yield (
                 "nonmonotonic-poll",
                 f"a poll of partition {partition} returned offsets out of order",
-                (one.op,),
+                (transaction.op,),
             )
-        committed, by = reached.get(partition, (0, one.op))
+        committed, by = reached.get(partition, (0, transaction.op))
         if start < committed:
             message = (
                 f"partition {partition} was polled from offset {start} after offset {committed} was committed"
             )
-            yield "nonmonotonic-poll", message, (by, one.op)
-        if one.outcome is Outcome.OK and after > committed:
-            reached[partition] = after, one.op
+            yield "nonmonotonic-poll", message, (by, transaction.op)
+        if transaction.outcome is Outcome.OK and after > committed:
+            reached[partition] = after, transaction.op
 
 
 def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: _Messages) -> _Anomalies:
     """Yield the consumed messages that do not have exactly one copy, and the copies that have no original."""
     counts = Counter(original_of(copy, len(logs)) for _, copy in copies)
     consumed = [0] * len(logs)
-    for one in senders.values():
-        if one.poll is not None and one.outcome is Outcome.OK:
-            consumed[one.poll.partition] = max(consumed[one.poll.partition], one.poll.after)
+    for transaction in senders.values():
+        if transaction.poll is not None and transaction.outcome is Outcome.OK:
+            consumed[transaction.poll.partition] = max(
+                consumed[transaction.poll.partition], transaction.poll.after
+            )
 
     def sender_of(number: int) -> tuple[int, ...]:
         return (senders[number].op,) if number in senders else ()
@@ -270,10 +276,10 @@ def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: 
                 )
     originals = {(number, partition) for partition, log in enumerate(logs) for _, number in log}
     polled = {
-        (number, one.poll.partition)
-        for one in senders.values()
-        if one.poll
-        for _, number in one.poll.messages
+        (number, transaction.poll.partition)
+        for transaction in senders.values()
+        if transaction.poll
+        for _, number in transaction.poll.messages
     }
     for number, partition in sorted(counts.keys() - originals - polled):  # _polls has checked the polled ones
         yield "phantom", f"message {number} was processed, but does not exist in partition {partition}", ()

@@ -134,7 +134,7 @@ async def api_endpoints(kubectl: Kubectl) -> list[Server]:
         address, _, port = shown["serverAddress"].rpartition(":")
         if port.isdecimal():
             servers += [
-                (one, int(port)) for one in (address, ANY_SERVER) if one == ANY_SERVER or is_ipv4(one)
+                (peer, int(port)) for peer in (address, ANY_SERVER) if peer == ANY_SERVER or is_ipv4(peer)
             ]
     if not servers:
         raise UnavailableError(

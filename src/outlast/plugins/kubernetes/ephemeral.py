@@ -230,7 +230,14 @@ class EphemeralAgents:
     async def _wait_until_running(self, pod: Pod, name: str, image: str) -> None:
         deadline = scaled_deadline_ns(START_TIMEOUT_S)
         while True:
-            current = next((one for one in (await self._cluster.pods()).values() if one.uid == pod.uid), None)
+            current = next(
+                (
+                    candidate
+                    for candidate in (await self._cluster.pods()).values()
+                    if candidate.uid == pod.uid
+                ),
+                None,
+            )
             if current is None or current.terminating:
                 raise HostError(f"{pod.name} was deleted before its ephemeral container started")
             state = _states(current).get(name, {})
@@ -260,7 +267,11 @@ def container_document(
         "name": f"outlast-{use}-{secrets.token_hex(3)}",
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "env": [one for one in lent if one["name"] in ("PATH", "LD_LIBRARY_PATH") and "value" in one],
+        "env": [
+            variable
+            for variable in lent
+            if variable["name"] in ("PATH", "LD_LIBRARY_PATH") and "value" in variable
+        ],
         "workingDir": "/",
         "command": [*program, str(IDLE_S), use.journal_folder, str(use)],
         "securityContext": {
@@ -287,7 +298,7 @@ def refusal(error: KubectlError, use: ContainerUse) -> str | None:
 
 def _states(pod: Pod) -> dict[str, Mapping[str, Any]]:
     statuses = (pod.document.get("status") or {}).get("ephemeralContainerStatuses") or ()
-    return {one["name"]: one.get("state") or {} for one in statuses}
+    return {status["name"]: status.get("state") or {} for status in statuses}
 
 
 def _running(pod: Pod, use: ContainerUse) -> str:

@@ -137,7 +137,14 @@ class EphemeralFault(Fault):
         """
         deadline = scaled_deadline_ns(STATUS_LAG_S)
         while now_ns() < deadline:
-            pod = next((one for one in (await self.cluster.pods()).values() if one.uid == held.pod.uid), None)
+            pod = next(
+                (
+                    candidate
+                    for candidate in (await self.cluster.pods()).values()
+                    if candidate.uid == held.pod.uid
+                ),
+                None,
+            )
             if pod is None or pod.terminating:
                 return f"the pod {held.pod.name} was deleted"
             if self.use is ContainerUse.PROCESS and self._started_at(pod) != self._started_at(held.pod):
@@ -149,7 +156,11 @@ class EphemeralFault(Fault):
         name = pod.container(self.cluster.section.container)["name"]
         statuses = pod.document["status"].get("containerStatuses") or ()
         return next(
-            (one["state"].get("running", {}).get("startedAt") for one in statuses if one["name"] == name),
+            (
+                status["state"].get("running", {}).get("startedAt")
+                for status in statuses
+                if status["name"] == name
+            ),
             None,
         )
 

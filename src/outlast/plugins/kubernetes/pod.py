@@ -36,7 +36,7 @@ class Pod:
         """Return the pod that a document of the API server describes."""
         metadata, status = document["metadata"], document.get("status") or {}
         phase = status.get("phase", "Pending")
-        conditions = {one["type"]: one["status"] for one in status.get("conditions") or ()}
+        conditions = {condition["type"]: condition["status"] for condition in status.get("conditions") or ()}
         has_network = (
             phase not in ("Succeeded", "Failed") and conditions.get("PodReadyToStartContainers") != "False"
         )
@@ -59,17 +59,21 @@ class Pod:
     def container(self, name: str) -> Mapping[str, Any]:
         """Return the spec of a container, or of the first if none has that name."""
         containers: list[Mapping[str, Any]] = self.document["spec"]["containers"]
-        return next((one for one in containers if one["name"] == name), containers[0])
+        return next((container for container in containers if container["name"] == name), containers[0])
 
     @property
     def waiting_reason(self) -> str:
         """The reason that Kubernetes reports for the pod not running, or "" if it reports none."""
         status = self.document.get("status") or {}
-        states = [state for one in status.get("containerStatuses") or () for state in one["state"].values()]
-        unscheduled = [
-            one
-            for one in status.get("conditions") or ()
-            if one["type"] == "PodScheduled" and one["status"] == "False"
+        states = [
+            state
+            for container in status.get("containerStatuses") or ()
+            for state in container["state"].values()
         ]
-        told = next((one for one in (status, *unscheduled, *states) if one.get("reason")), {})
+        unscheduled = [
+            condition
+            for condition in status.get("conditions") or ()
+            if condition["type"] == "PodScheduled" and condition["status"] == "False"
+        ]
+        told = next((entry for entry in (status, *unscheduled, *states) if entry.get("reason")), {})
         return ": ".join(filter(None, (told.get("reason"), told.get("message"))))

@@ -154,7 +154,9 @@ class PodCut(EphemeralFault):
             )
         if self.agents.knows_streaming:
             return  # the check opens new connections, which would delay the fault
-        streaming = {one for one in await streaming_addresses(self.cluster) if not one.startswith("127.")}
+        streaming = {
+            address for address in await streaming_addresses(self.cluster) if not address.startswith("127.")
+        }
         if streaming and not streaming & addresses:
             raise UnavailableError(
                 f"the standbys stream from {', '.join(sorted(streaming))}, which are not pod addresses, so Outlast "

@@ -68,7 +68,7 @@ class PodSignal(EphemeralFault):
     async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
         """Record the PIDs of the processes, and signal them."""
         program = action.steps[0]["to"]
-        running = [one for one in await held.agent.ask("processes", which=program) if one[0] != 1]
+        running = [process for process in await held.agent.ask("processes", which=program) if process[0] != 1]
         pids = [pid for pid, _state, _parent in running]
         if (count := sum(parent not in pids for _pid, _state, parent in running)) != 1:
             raise HostError(f"{held.pod.name}: expected one instance of {program}, found {count}")

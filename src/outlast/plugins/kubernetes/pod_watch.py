@@ -37,7 +37,7 @@ class PodWatch:
     async def listed(self) -> tuple[dict[str, Pod], str]:
         """Ask the API server for the pods, and return them with the list's version. Raises KubectlError."""
         found = await self._kubectl.raw("get", self._path())
-        pods = (Pod.of(one, self._role_label) for one in found["items"])
+        pods = (Pod.of(item, self._role_label) for item in found["items"])
         return {pod.name: pod for pod in pods}, found["metadata"]["resourceVersion"]
 
     async def follow(self, report: Callable[[str], None] = lambda _trouble: None) -> None:
@@ -101,7 +101,7 @@ class PodWatch:
                 if not line.endswith(b"\n") or (event := json.loads(line))["type"] == "ERROR":
                     return
                 pod = Pod.of(event["object"], self._role_label)
-                others = {name: one for name, one in self.pods.items() if name != pod.name}
+                others = {name: other for name, other in self.pods.items() if name != pod.name}
                 self._set(others if event["type"] == "DELETED" else others | {pod.name: pod}, is_current=True)
             if printed := (await process.stderr.read()).decode(errors="replace"):
                 error = self._kubectl.error(("watch", "pods"), printed)

@@ -107,10 +107,10 @@ def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
 async def denials(kubectl: Kubectl, section: KubernetesSection) -> dict[str, Denial]:
     """Return the keys of ``needs`` that RBAC does not permit, with the reasons. Raises KubectlError."""
     wanted, found = needs(section), {}
-    lacking = await _denied(kubectl, [one for needed in wanted.values() for one in needed])
+    lacking = await _denied(kubectl, [permission for needed in wanted.values() for permission in needed])
     for action, needed in wanted.items():
-        if missing := [one for one in needed if one in lacking]:
-            is_wide = any(one.is_cluster_wide for one in missing)
+        if missing := [permission for permission in needed if permission in lacking]:
+            is_wide = any(permission.is_cluster_wide for permission in missing)
             reason = f"Kubernetes does not permit you to {', '.join(map(str, missing))}"
             ask = (
                 "check the namespace name, or ask your administrator"
@@ -127,7 +127,11 @@ async def denials(kubectl: Kubectl, section: KubernetesSection) -> dict[str, Den
 async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permission]:
     """Return the permissions that the user lacks. Raises KubectlError."""
     asked = list(dict.fromkeys(wanted))
-    reviews = {"apiVersion": "v1", "kind": "List", "items": [one.review(kubectl.namespace) for one in asked]}
+    reviews = {
+        "apiVersion": "v1",
+        "kind": "List",
+        "items": [permission.review(kubectl.namespace) for permission in asked],
+    }
     arguments = ("create", "--filename=-", "--validate=false", '--output=jsonpath={.status.allowed}{"\\n"}')
     try:
         answers = (await kubectl.run(*arguments, stdin=json.dumps(reviews).encode())).split()
@@ -137,4 +141,4 @@ async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permi
         raise
     if len(answers) != len(asked):
         raise kubectl.error(("auth", "can-i"), f"expected {len(asked)} answers, got {len(answers)}")
-    return {one for one, answer in zip(asked, answers, strict=True) if answer != "true"}
+    return {permission for permission, answer in zip(asked, answers, strict=True) if answer != "true"}

@@ -94,9 +94,9 @@ def relay_manifest(name: str, plan: RelayPlan) -> dict[str, Any]:
         "command": [plan.python, "-I", "-S", "-B", "-c", _MAIN],
         "workingDir": "/",
         "env": [
-            one
-            for one in database.get("env", ())
-            if not plan.image and one["name"] in _FINDS_PYTHON and "value" in one
+            variable
+            for variable in database.get("env", ())
+            if not plan.image and variable["name"] in _FINDS_PYTHON and "value" in variable
         ],
         "resources": SMALL_SIZE if plan.is_small else USUAL_SIZE,
         "terminationMessagePolicy": "FallbackToLogsOnError",

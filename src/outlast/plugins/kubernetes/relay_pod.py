@@ -237,7 +237,7 @@ def _not_started(pod: Pod, plan: RelayPlan) -> RelayStartError:
     if _is_on_silent_node(pod, plan):
         return RelayStartError(f"the node {pod.node} did not start the relay pod", silent_node=pod.node)
     reason = pod.waiting_reason or "Kubernetes reported no reason"
-    states = [one["state"] for one in pod.document["status"].get("containerStatuses", ())]
+    states = [status["state"] for status in pod.document["status"].get("containerStatuses", ())]
     is_old = any(state.get("terminated", {}).get("exitCode") == OLD_PYTHON_EXIT for state in states)
     if is_old or ("executable file" in reason and "not found" in reason) or "no such file" in reason:
         message = f"the relay image {plan.image_name} does not contain {plan.python} 3.9 or newer"

@@ -161,7 +161,7 @@ class RunWatch:
     def _update(self, pods: Mapping[str, Pod]) -> None:
         self._logs.update(pods)
         for owner in (
-            one for pod in pods.values() for one in pod.document["metadata"].get("ownerReferences", ())
+            owner for pod in pods.values() for owner in pod.document["metadata"].get("ownerReferences", ())
         ):
             self._owners[f"{owner['kind']}/{owner['name']}"] = f"{owner['kind'].lower()}/{owner['name']}"
         # An address is kept after its pod is gone, because a force-deleted pod may still commit.

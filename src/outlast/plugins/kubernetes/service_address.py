@@ -16,7 +16,7 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
     service = await kubectl.find("service", name)
     if service is None:
         raise UnavailableError(f"{what} does not exist", hint=_HINT)
-    ports = [one["port"] for one in service["spec"].get("ports") or ()]
+    ports = [port["port"] for port in service["spec"].get("ports") or ()]
     if ports and port not in ports:
         raise UnavailableError(
             f"{what} has no port {port}; its ports are {', '.join(map(str, ports))}",
@@ -26,9 +26,9 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
         return str(address)
     # Crunchy's primary Service is headless, and its one endpoint is the address of another Service.
     subsets = (await kubectl.find("endpoints", name) or {}).get("subsets") or ()
-    addresses = [one["ip"] for subset in subsets for one in subset.get("addresses") or ()]
+    addresses = [address["ip"] for subset in subsets for address in subset.get("addresses") or ()]
     if len(addresses) == 1 and any(
-        one["spec"].get("clusterIP") == addresses[0] for one in await kubectl.items("services")
+        other["spec"].get("clusterIP") == addresses[0] for other in await kubectl.items("services")
     ):
         return str(addresses[0])
     raise UnavailableError(f"{what} has no stable IP address that routes to the primary", hint=_HINT)

@@ -83,13 +83,15 @@ async def read_variables(kubectl: Kubectl, pod: Pod, container: str, wanted: str
             to is not read.
     """
     spec = pod.container(container)
-    references = {one for entry in spec.get("envFrom") or () for one in _references(entry, "Ref")}
+    references = {reference for entry in spec.get("envFrom") or () for reference in _references(entry, "Ref")}
     for entry in spec.get("env") or ():
         if re.fullmatch(wanted, entry["name"], re.IGNORECASE):
             references.update(_references(entry.get("valueFrom") or {}, "KeyRef"))
     objects = await asyncio.gather(*(readable(kubectl, kind.lower(), name) for kind, name in references))
     return stated_variables(
-        pod, spec, {key: content(one) for key, one in zip(references, objects, strict=True) if one}
+        pod,
+        spec,
+        {key: content(resource) for key, resource in zip(references, objects, strict=True) if resource},
     )
 
 

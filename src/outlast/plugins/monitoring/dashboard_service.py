@@ -135,7 +135,9 @@ async def _log(host: Host, line: str) -> None:
 
 
 def _prometheus_address(spec: ClusterSpec) -> str:
-    return next(f"{one.address}:{prometheus.PORT}" for one in spec.services if one.kind == "prometheus")
+    return next(
+        f"{service.address}:{prometheus.PORT}" for service in spec.services if service.kind == "prometheus"
+    )
 
 
 def _dashboards_for(spec: ClusterSpec) -> list[Dashboard]:

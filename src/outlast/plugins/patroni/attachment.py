@@ -264,7 +264,7 @@ class PatroniManager:
     def _mismatch(self, about: http.Answer, servers: Mapping[str, ServerIdentity]) -> str:
         """Return how a GET /patroni response contradicts the expected cluster and servers, or ""."""
         shown = about.field("database_system_identifier")
-        expected = self._system_id or next((one.system_id for one in servers.values()), "")
+        expected = self._system_id or next((server.system_id for server in servers.values()), "")
         if expected and str(shown) != expected:
             return f"belongs to a different cluster: expected system identifier {expected}, got {shown}"
         scope, member = _own(about, "scope"), _own(about, "name")
@@ -274,8 +274,8 @@ class PatroniManager:
         server = servers.get(as_name(member))
         if server is not None and server.started_otherwise(_started(about)):
             return f"does not manage the attached server {as_name(member)}: the reported postmaster start times differ"
-        names = {one.cluster_name for one in servers.values()}
-        runs_none = all(one.started_otherwise(_started(about)) for one in servers.values())
+        names = {server.cluster_name for server in servers.values()}
+        runs_none = all(server.started_otherwise(_started(about)) for server in servers.values())
         if servers and not self._scope and scope not in names and (runs_none or not _started(about)):
             return f"belongs to a different cluster: expected scope {min(names)!r}, got {scope!r}"
         return ""
@@ -392,7 +392,7 @@ def _member_name(
 ) -> str:
     """Return Patroni's name for a node, or "" if it is unknown. The cluster file may use another name."""
     by_name = {as_name(name): name for name in listed}
-    by_address = {(one.get("host"), one.get("port")): name for name, one in listed.items()}
+    by_address = {(member.get("host"), member.get("port")): name for name, member in listed.items()}
     if name := by_name.get(node.name) or by_address.get((node.host, node.port)):
         return name
     return _own(status, "name") if status is not None and status.field("role") == "replica" else ""

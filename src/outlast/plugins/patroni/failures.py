@@ -36,7 +36,9 @@ def dynamic_settings(spec: ClusterSpec) -> Mapping[str, object]:
 def postgresql_setting(spec: ClusterSpec, name: str) -> object:
     """Return a setting from Patroni's ``postgresql`` section, or None. The local file overrides the DCS."""
     sections = (PATRONI.of(spec).get("postgresql"), dynamic_settings(spec)["postgresql"])
-    return next((one[name] for one in sections if isinstance(one, Mapping) and name in one), None)
+    return next(
+        (section[name] for section in sections if isinstance(section, Mapping) and name in section), None
+    )
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:

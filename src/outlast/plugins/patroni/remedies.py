@@ -39,10 +39,10 @@ class PatroniRemedies(RemedyCatalog):
         """Return the remedies. Data loss remedies that keep quorum commit get a warning about its known losses."""
         is_exposed = self.mode.is_quorum and self.symptom.kind is FindingKind.LOST_WRITES
         return tuple(
-            Remedy(one.settings, f"{one.cost} {_QUORUM_RISK}")
-            if is_exposed and "sync" not in one.settings
-            else one
-            for one in super().remedies()
+            Remedy(remedy.settings, f"{remedy.cost} {_QUORUM_RISK}")
+            if is_exposed and "sync" not in remedy.settings
+            else remedy
+            for remedy in super().remedies()
         )
 
     def for_lost_writes(self) -> Iterator[Remedy]:
@@ -60,7 +60,7 @@ class PatroniRemedies(RemedyCatalog):
         if fences and self._hits_manager():
             yield together(*durable, *fences)
         if not self.mode.is_strict and self.mode.standbys:
-            strict = [self._strict(), *(one for one in durable if one != self.sync_on())]
+            strict = [self._strict(), *(remedy for remedy in durable if remedy != self.sync_on())]
             yield together(*strict)
             if fences and self._hits_manager():
                 yield together(*strict, *fences)

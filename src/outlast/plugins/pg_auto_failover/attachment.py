@@ -142,7 +142,7 @@ class OutsideMonitor(Monitor):
         except WrongTargetError as error:
             raise ConnectionError(error.message) from error
         return WantedLeader(
-            next((as_name(one.name) for one in group if one.leads), None), scope=group[0].scope
+            next((as_name(member.name) for member in group if member.leads), None), scope=group[0].scope
         )
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
@@ -181,7 +181,7 @@ class OutsideMonitor(Monitor):
         except (psycopg.Error, OSError) as error:
             raise ClusterError(f"cannot query the monitor: {one_line(error)}") from error
         formation, _, number = group[0].scope.rpartition("/")
-        names = {as_name(one.name): one.name for one in group}
+        names = {as_name(member.name): member.name for member in group}
         if target is None:
             await self.ask("perform_failover", formation, int(number))
         elif target in names:
@@ -198,9 +198,9 @@ class OutsideMonitor(Monitor):
         """Return the members of the attached nodes' group. Raises WrongTargetError unless exactly one group matches."""
         access = self._access
         scopes = matching_scopes(
-            [one for one in members if access.scope in ("", one.scope)],
-            {access.system_id, *(one.system_id for one in servers.values())} - {""},
-            slots={slot for one in servers.values() for slot in one.slots},
+            [member for member in members if access.scope in ("", member.scope)],
+            {access.system_id, *(server.system_id for server in servers.values())} - {""},
+            slots={slot for server in servers.values() for slot in server.slots},
             places=access.places.values(),
             names=access.places,
         )
@@ -214,8 +214,8 @@ class OutsideMonitor(Monitor):
                 f"no group {access.scope + ' ' if access.scope else ''}on the monitor matches the system identifier "
                 f"of the attached nodes; available groups: {', '.join(scopes_of(members)) or 'none'}"
             )
-        group = [one for one in members if one.scope == scopes[0]]
-        slots = {one.slot for one in group}
+        group = [member for member in members if member.scope == scopes[0]]
+        slots = {member.slot for member in group}
         for name, server in servers.items():
             # A primary has a slot for each other node of its group. Base backups leave slots out, so a clone has none.
             if len(group) > 1 and not server.is_standby and server.shows_slots and not slots & server.slots:

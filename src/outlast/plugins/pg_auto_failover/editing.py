@@ -27,7 +27,9 @@ class AutoctlEditor(ConfigEditor):
         if commands := [
             f"ALTER SYSTEM SET pgautofailover.{k} = {v};" for k, v in own if k in MONITOR_DEFAULTS
         ]:
-            steps += [f"On the monitor, run: {one}" for one in (*commands, "SELECT pg_reload_conf();")]
+            steps += [
+                f"On the monitor, run: {command}" for command in (*commands, "SELECT pg_reload_conf();")
+            ]
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
             # An isolated primary must demote itself before the monitor replaces it. This order keeps that
             # true while only one of the two steps has been applied.

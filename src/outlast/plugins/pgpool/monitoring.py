@@ -13,7 +13,8 @@ from outlast.plugins.pgpool.settings import MAIN_PORT, balancers
 
 def _with_balancer(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:
     targets = (
-        ExporterTarget(one.name, spec.virtual_address() or one.address, MAIN_PORT) for one in balancers(spec)
+        ExporterTarget(balancer.name, spec.virtual_address() or balancer.address, MAIN_PORT)
+        for balancer in balancers(spec)
     )
     return replace(config, balancer=next(targets, None))
 

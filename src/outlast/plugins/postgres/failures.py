@@ -196,7 +196,9 @@ class FailureCatalog:
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the failures, the most dangerous first."""
-        return (one if one.tolerated else self._at_worst_time(one) for one in self._failures())
+        return (
+            failure if failure.tolerated else self._at_worst_time(failure) for failure in self._failures()
+        )
 
     def _at_worst_time(self, failure: FailureMode) -> FailureMode:
         drill = failure.drill
@@ -484,6 +486,7 @@ class FailureCatalog:
     def _end_s(self, steps: tuple[Step, ...]) -> float:
         """Return when the last fault is healed at the latest."""
         return max(
-            float(str(one["at"])) + (one["heal"] if isinstance(one["heal"], int | float) else self.failover_s)
-            for one in steps
+            float(str(entry["at"]))
+            + (entry["heal"] if isinstance(entry["heal"], int | float) else self.failover_s)
+            for entry in steps
         )

@@ -232,14 +232,16 @@ class RemedyCatalog:
         keeps_primary = self.hits_standby() and not self.is_caused_by("proxy-", "pooler-")
         route = [] if keeps_primary else list(self.faster_route())
         if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
-            yield from (one for one in route if "haproxy.shutdown_sessions" in one.settings)
+            yield from (remedy for remedy in route if "haproxy.shutdown_sessions" in remedy.settings)
             if (self.symptom.outage_s or math.inf) > self.symptom.drill.duration_s - START_S:
                 return  # they hung for longer than any failover takes
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
         for faster in self.faster_standby_loss() if self.hits_standby() else timeouts:
-            if not any("haproxy.inter" in one.settings for one in route):  # target_s() assumes fast checks.
+            if not any(
+                "haproxy.inter" in remedy.settings for remedy in route
+            ):  # target_s() assumes fast checks.
                 yield faster
             if route:
                 yield together(faster, *route)
@@ -438,7 +440,9 @@ class RemedyCatalog:
 
     def hits(self, fault: str, on: str = "") -> bool:
         """Return whether the drill has a fault whose name starts with ``fault`` and whose target starts with ``on``."""
-        return any(str(one.fault).startswith(fault) and str(one.on).startswith(on) for one in self.faults())
+        return any(
+            str(entry.fault).startswith(fault) and str(entry.on).startswith(on) for entry in self.faults()
+        )
 
     def hits_standby(self) -> bool:
         """Return whether all the drill's faults are on standbys."""

@@ -59,9 +59,11 @@ class RaftlogCluster(ConsensusCluster):
         """Return the sum of each shard's highest commit index. Raises ClusterError if a shard has no leader."""
         answers = await asyncio.gather(*map(self._shards_of, self.spec.nodes))
         replicas = list(zip(*filter(None, answers), strict=True))
-        if not replicas or not all(any(one["role"] == "leader" for one in shard) for shard in replicas):
+        if not replicas or not all(
+            any(replica["role"] == "leader" for replica in shard) for shard in replicas
+        ):
             raise ClusterError("the cluster has no leader")
-        return sum(max(int(one["commit_index"]) for one in shard) for shard in replicas)
+        return sum(max(int(replica["commit_index"]) for replica in shard) for shard in replicas)
 
     async def _shards_of(self, node: NodeSpec) -> list[Mapping[str, Any]]:
         try:

@@ -124,7 +124,8 @@ def _first_partner(container: Container, project: Sequence[Container]) -> str:
     variables.
     """
     named = {
-        one: " ".join(value for key, value in one.env.items() if _PARTNERS.search(key)) for one in project
+        container: " ".join(value for key, value in container.env.items() if _PARTNERS.search(key))
+        for container in project
     }
     if not any(other.is_named_in(text) for text in set(named.values()) for other in project):
         return ""

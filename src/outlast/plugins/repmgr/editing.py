@@ -48,9 +48,9 @@ def _stated_paths(change: pg.SettingsChange) -> dict[str, dict[str, str]]:
                 if RepmgrImporter().fits(source := Source.read(file)):
                     lines = pg.read_conf(source, pg.Draft(pg.ThisMachine())).values()
                     paths[file] = {
-                        one.name: one.value
-                        for one in lines
-                        if one.name in _PATHS and one.value.startswith("/")
+                        line.name: line.value
+                        for line in lines
+                        if line.name in _PATHS and line.value.startswith("/")
                     }
     return paths
 

@@ -182,7 +182,7 @@ def _take_failover(draft: pg.Draft, node: pg.DraftNode, line: Assignment | None,
         if before == "manual":
             never = [other for other in draft.nodes if other is not node and other.priority is not None]
             draft.warnings[:] = [
-                one for one in draft.warnings if one.text not in (_MANUAL, _MANUAL_BY_DEFAULT)
+                warning for warning in draft.warnings if warning.text not in (_MANUAL, _MANUAL_BY_DEFAULT)
             ]
         draft.take(at, _FAILOVER, mode, precedence=pg.Precedence.FILE + 1)
     elif before == "automatic":

@@ -28,7 +28,9 @@ def change_text(remedy: TriedRemedy) -> str:
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
     """Return the data loss and the downtime of a failure with the change."""
-    return result_cell(next((one for one in assessment.tested_with_fix if one.name == name), None))
+    return result_cell(
+        next((failure for failure in assessment.tested_with_fix if failure.name == name), None)
+    )
 
 
 def result_cell(after: TestedFailure | None) -> RecoveryCell:
@@ -71,7 +73,7 @@ def other_problem(failure: TestedFailure) -> str:
         for kind in (*failure.fails_with, *failure.accepted_kinds)
         if kind not in (FindingKind.LOST_WRITES, FindingKind.SLOW_RECOVERY)
     )
-    return next((words.get(one, _TITLES[one].lower()) for one in kinds), "")
+    return next((words.get(kind, _TITLES[kind].lower()) for kind in kinds), "")
 
 
 def counts_from_healing(failures: Iterable[TestedFailure]) -> bool:
@@ -81,8 +83,8 @@ def counts_from_healing(failures: Iterable[TestedFailure]) -> bool:
 
 def only_with_fix(assessment: Assessment) -> list[TestedFailure]:
     """Return the failures that were tested only with the recommended change."""
-    before = {one.name for one in assessment.tested}
-    return [one for one in assessment.tested_with_fix if one.name not in before]
+    before = {failure.name for failure in assessment.tested}
+    return [failure for failure in assessment.tested_with_fix if failure.name not in before]
 
 
 def apply_command(assessment: Assessment) -> str:

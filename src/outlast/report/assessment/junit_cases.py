@@ -51,10 +51,12 @@ def junit(assessment: Assessment) -> str:
 
 
 def _review_cases(assessment: Assessment) -> Iterator[Element]:
-    for one, places in merged(assessment.review).items():
-        verdict = Verdict.FAIL if one.severity == "error" else Verdict.PASS
-        lines = [one.summary, one.consequence, one.correction]
-        yield case_element("assess.review", f"{one.severity}: {places}: {one.summary}", None, verdict, lines)
+    for item, places in merged(assessment.review).items():
+        verdict = Verdict.FAIL if item.severity == "error" else Verdict.PASS
+        lines = [item.summary, item.consequence, item.correction]
+        yield case_element(
+            "assess.review", f"{item.severity}: {places}: {item.summary}", None, verdict, lines
+        )
 
 
 def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:

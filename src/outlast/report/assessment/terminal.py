@@ -129,7 +129,7 @@ def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
         table.append([(title, ""), cell_span(row.rpo, is_accepted=is_accepted), downtime])
     if assessment.tested_with_fix:
         added = only_with_fix(assessment)
-        table += [[(one.title, ""), ("not run", ""), ("", "")] for one in added]
+        table += [[(failure.title, ""), ("not run", ""), ("", "")] for failure in added]
         failures = [*(row.failure for row in rows), *added]
         after = [cell_span(cell_with_fix(assessment, failure.name)) for failure in failures]
         table = [

@@ -187,7 +187,7 @@ def _parts(gap: Gap, widest_s: float) -> tuple[OutagePart, ...]:
         parts = [part("detect", gap.detect_s, _PARTS["promote"], _UNTIL_PROMOTED)]
     else:
         parts = [part("detect", gap.detect_s), part("promote", gap.promote_s)]
-    rest_s = gap.seconds - sum(one.seconds for one in parts)
+    rest_s = gap.seconds - sum(part.seconds for part in parts)
     if gap.route_s is None:
         return (*parts, part("route", rest_s, title="reconnection and idle time"))
     return (*parts, part("route", gap.route_s))

@@ -70,8 +70,8 @@ def story(
         *_load(history, load_end),
         *(moment for fault in history.faults for moment in _fault(history, fault)),
         *(
-            NarrativeEvent(one.at_s, "heal", f"Operator action: {one.summary}.")
-            for one in action_reports(history)
+            NarrativeEvent(action.at_s, "heal", f"Operator action: {action.summary}.")
+            for action in action_reports(history)
         ),
         *_losses(losses),
         *_writers(history, writers),

@@ -222,7 +222,9 @@ async def survey(access: MachineAccess) -> LiveHost:
     host = LiveHost(access, facts, found.get("addresses", ""), found.get("uid", "").strip() == "0")
     host.node_name = found["name"].strip()
     host.contained = sorted({command.strip() for command in records["contained"].values()} & _PROGRAMS.keys())
-    host.services = [one for pid in records["status"] if (one := _service(host, records, pid))]
+    host.services = [
+        parsed_service for pid in records["status"] if (parsed_service := _service(host, records, pid))
+    ]
     facts.processes = [service.fact for service in host.services]
     facts.units = list({unit.name: unit for unit in _units(records, facts.processes)}.values())
     for service in host.services:

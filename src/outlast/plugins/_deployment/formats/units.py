@@ -74,7 +74,7 @@ class Unit:
 
     def all(self, *keys: str) -> list[str]:
         """Return every value of some directives."""
-        return [one.value for key in keys for one in self.directives.get(key, ())]
+        return [directive.value for key in keys for directive in self.directives.get(key, ())]
 
     def get(self, key: str, default: str = "") -> str:
         """Return the value that counts."""
@@ -156,7 +156,9 @@ def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
             argv += split(variables.get(word[1:], ""))
         else:
             argv.append(
-                re.sub(r"\$\$|\$\{(\w+)\}", lambda one: variables.get(one[1], "") if one[1] else "$", word)
+                re.sub(
+                    r"\$\$|\$\{(\w+)\}", lambda match: variables.get(match[1], "") if match[1] else "$", word
+                )
             )
     return line.removesuffix(rest), argv
 

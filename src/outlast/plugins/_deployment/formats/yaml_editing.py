@@ -217,7 +217,7 @@ def _added(text: str, parent: _Node, key: str | int, value: JsonValue, step: int
         end, dash = _entry_end(text, parent), text.rindex("-", 0, entries[0][0].start)
         return f"{text[:end]}\n{' ' * _column(text, dash)}- {_inline(value)}{text[end:]}"
     # A plain value goes beside the other plain values, not below a long nested section.
-    scalars = [one for _, one in entries if not one.is_collection and not isinstance(value, dict)]
+    scalars = [entry for _, entry in entries if not entry.is_collection and not isinstance(value, dict)]
     end = _entry_end(text, scalars[-1] if scalars else parent)
     return text[:end] + _block({key: value}, _column(text, entries[0][0].start), step) + text[end:]
 

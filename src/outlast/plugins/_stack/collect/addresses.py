@@ -36,21 +36,28 @@ async def hosts_file(hosts: Sequence[CollectedHost]) -> str:
     lines = ["# The first host starts as the primary. To place the workload, add a line: ADDRESS client"]
     for host in hosts:
         found = re.findall(rf"(?m)^\d+: ({NAME})\S*\s+inet ({_ADDRESS})/(\d+)", host.live.address_lines)
-        own = [one for one in found if one[1] not in virtual and one[0] != "lo"]
+        own = [interface for interface in found if interface[1] not in virtual and interface[0] != "lo"]
         if not own:
             raise HostError(
                 f"{host.name} has no IPv4 address of its own", hint="check the output of: ip -4 addr"
             )
-        own.sort(key=lambda one: (one[1] != names.get(host.live.network_name), one[1] not in used))
+        own.sort(
+            key=lambda interface: (
+                interface[1] != names.get(host.live.network_name),
+                interface[1] not in used,
+            )
+        )
         for number, (device, address, prefix) in enumerate(
-            [own[0], *(one for one in own[1:] if one[1] in used)]
+            [own[0], *(interface for interface in own[1:] if interface[1] in used)]
         ):
             known = ([] if number else _names_of(host)) + aliases.pop(address, []) or [
                 f"{host.name}-address{number + 1}"
             ]
             owner = f" host={host.name}" if number else ""
             lines.append(f"{address} {' '.join(known)}  # dev={device} prefix={prefix}{owner}")
-    for number, address in enumerate(sorted(one for one in virtual if re.fullmatch(_ADDRESS, one)), start=1):
+    for number, address in enumerate(
+        sorted(address for address in virtual if re.fullmatch(_ADDRESS, address)), start=1
+    ):
         aliases.setdefault(address, [f"virtual-{number}"])
     return "\n".join([*lines, *(f"{address} {' '.join(known)}" for address, known in aliases.items()), ""])
 

@@ -129,10 +129,16 @@ class CollectedHost:
         paths = {path for process in self.live.facts.processes for path in process.files}
         existing = (path for path in (*listed, *paths) if not _NEVER.fullmatch(path))
         services = services_of(self._stack_host(existing))
-        paths |= {one.config for one in services if one.config and (one.program != "consul" or not paths)}
-        for path in [one for one in paths if re.fullmatch(r"/etc/.*/postgresql\.conf", one)]:
+        paths |= {
+            service.config
+            for service in services
+            if service.config and (service.program != "consul" or not paths)
+        }
+        for path in [path for path in paths if re.fullmatch(r"/etc/.*/postgresql\.conf", path)]:
             paths.update(posixpath.join(posixpath.dirname(path), name) for name in _BESIDE_POSTGRESQL_CONF)
-        names = {"", *(name for one in services for name in (one.program, one.unit.name))} - {"pgbackrest"}
+        names = {"", *(name for service in services for name in (service.program, service.unit.name))} - {
+            "pgbackrest"
+        }
         return paths | _companions(names, listed)
 
     def _check_access(self, denied: Iterable[str]) -> None:
@@ -181,17 +187,17 @@ class CollectedHost:
             return uncommented(self.files[path])
         stem, lines = found[1], []
         instances = [
-            one.name for one in self.live.facts.units if stem.endswith("@") and one.name.startswith(stem)
+            unit.name for unit in self.live.facts.units if stem.endswith("@") and unit.name.startswith(stem)
         ]
         host = self._stack_host()
         for unit in filter(
             None, (load_unit(name, host.files, host.text, self.name) for name in instances or [stem])
         ):
             lines += [
-                f"{key}={one.value}"
+                f"{key}={directive.value}"
                 for key, directives in unit.directives.items()
-                for one in directives
-                if one.path == path and key != "Documentation"
+                for directive in directives
+                if directive.path == path and key != "Documentation"
             ]
         return "\n".join(lines)
 
@@ -210,18 +216,21 @@ class CollectedHost:
                 beside = ("pcp.conf", "pool_hba.conf", "pool_passwd", "pgpool_node_id")
                 named.update(f"{folder}/{name}" for name in beside)
             included.update(
-                posixpath.join(folder, re.sub(r"[^/]*\*.*", "", one)) for one in _INCLUDE.findall(text)
+                posixpath.join(folder, re.sub(r"[^/]*\*.*", "", pattern))
+                for pattern in _INCLUDE.findall(text)
             )
         if included := {path for path in included if posixpath.normpath(path).count("/") > 1} - self._asked:
             named.update((await ask(self.live.access, scripts.LIST, included))["path"])
         configuration = {
-            one for one in named if _CONFIGURATION.fullmatch(one) and not one.startswith("/usr/share/")
+            path for path in named if _CONFIGURATION.fullmatch(path) and not path.startswith("/usr/share/")
         }
         await self._copy(included | configuration)
         await self._copy(named, scripts.READ_SCRIPTS)
 
     async def _read_services(self, startup: Startup, listed: Collection[str]) -> None:
-        services = [one for one in services_of(self._stack_host()) if one.program not in ("", "zookeeper")]
+        services = [
+            service for service in services_of(self._stack_host()) if service.program not in ("", "zookeeper")
+        ]
         self._note_startup(startup)
         await self._read_versions(services)
         for service in services:
@@ -232,7 +241,7 @@ class CollectedHost:
         if any("pgbackrest" in uncommented(text) for text in (live, *self.files.values())):
             await self._copy(_companions(["pgbackrest"], listed))
         await self._follow_all()
-        if not any(one.program == "postgres" and one.config in self._in_data for one in services):
+        if not any(service.program == "postgres" and service.config in self._in_data for service in services):
             for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
                 text = self.files.pop(path, "")
                 if path.endswith(".auto.conf") and re.search(r"(?m)^(?!primary_)\w", text):
@@ -240,16 +249,20 @@ class CollectedHost:
 
     async def _read_versions(self, services: Sequence[HostService]) -> None:
         """Take a running program's version from its process, because its package may have been upgraded since."""
-        running = {one.program: one.version for one in self.live.facts.processes if one.version}
+        running = {
+            process.program: process.version for process in self.live.facts.processes if process.version
+        }
         programs = {
-            one.argv[0] if one.argv and one.argv[0].endswith(f"/{one.program}") else one.program
-            for one in services
+            service.argv[0]
+            if service.argv and service.argv[0].endswith(f"/{service.program}")
+            else service.program
+            for service in services
         }
         text = "\n".join(map(uncommented, self.files.values()))
         programs.update(
             f"{top}/postgres" for top in re.findall(r"/usr/(?:lib/postgresql/|pgsql-)\d+/bin", text)
         )
-        if others := sorted(one for one in programs if posixpath.basename(one) not in running):
+        if others := sorted(program for program in programs if posixpath.basename(program) not in running):
             found = (await ask(self.live.access, scripts.VERSIONS, others))["version"]
             self.versions = {name: text for name, text in found.items() if re.search(r"\d\.\d", text)}
         self.versions |= running
@@ -257,7 +270,7 @@ class CollectedHost:
     def _note_startup(self, startup: Startup) -> None:
         """List the enabled services that were stopped, and the running ones that no enabled one starts."""
         self.files[COLLECTED_PRESET] = "".join(f"enable {name}.service\n" for name in startup.enabled)
-        at_boot = {one.unit.name for one in services_of(self._stack_host())}
+        at_boot = {service.unit.name for service in services_of(self._stack_host())}
         by_hand = [name for name in startup.by_hand if name not in at_boot]
         for path, names in ((BY_HAND, by_hand), (STOPPED, startup.stopped)):
             if names:

@@ -48,7 +48,7 @@ async def collect_hosts(
 async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost], ClusterFacts]:
     surveyed = await survey_hosts(accesses)
     observed = await observe(surveyed)
-    hosts = [CollectedHost(one) for one in surveyed]
+    hosts = [CollectedHost(live) for live in surveyed]
     await together(host.read() for host in hosts)
     # A repmgr witness is a primary too, but no standby streams from it.
     return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
@@ -69,7 +69,7 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
         [
             (LIVE_SETTINGS, live),
             *(file for host in hosts for file in host.files.items()),
-            *(("auth_query.sql", one.definition) for one in functions),
+            *(("auth_query.sql", function.definition) for function in functions),
         ]
     )
     for function in functions:
@@ -105,7 +105,9 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
         for what in host.lacking
     ]
     if lacking:
-        (top / DIFFERENCES).write_text("".join(f"{json.dumps(one.to_document())}\n" for one in lacking))
+        (top / DIFFERENCES).write_text(
+            "".join(f"{json.dumps(difference.to_document())}\n" for difference in lacking)
+        )
         notes += described(lacking)
     if "primary" not in hosts[0].facts:
         notes.append("no running primary was found: list it first in the hosts file")

@@ -106,7 +106,9 @@ def _power_off(manager: ServiceManager, name: str, arguments: list[str]) -> int:
     if name == "shutdown" and not {"now", "+0", "0"} & set(arguments):
         raise getopt.GetoptError("a time other than now")
     log("systemd", f"WARNING: {name} was called")
-    letters = "".join(one for one in arguments if one.startswith("-") and not one.startswith("--"))
+    letters = "".join(
+        argument for argument in arguments if argument.startswith("-") and not argument.startswith("--")
+    )
     reboots = name == "reboot" or "r" in letters or "--reboot" in arguments
     if "f" in letters or "--force" in arguments:
         power_cycle(reboots=reboots)
@@ -142,7 +144,9 @@ async def _sudo(arguments: list[str], caller: Launch) -> int:
 
 async def _su(arguments: list[str], caller: Launch) -> int:
     pairs, rest = getopt.gnu_getopt(
-        ["-l" if one == "-" else one for one in arguments], "c:s:u:lmp", ["command=", "shell=", "login"]
+        ["-l" if argument == "-" else argument for argument in arguments],
+        "c:s:u:lmp",
+        ["command=", "shell=", "login"],
     )
     options = dict(pairs)
     logs_in, line = bool(options.keys() & {"-l", "--login"}), options.get("-c") or options.get("--command")
@@ -154,7 +158,9 @@ async def _su(arguments: list[str], caller: Launch) -> int:
 
 
 async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int, str]:
-    verb, *names = [one.removesuffix(".service") for one in arguments if not one.startswith("-")] or [""]
+    verb, *names = [
+        argument.removesuffix(".service") for argument in arguments if not argument.startswith("-")
+    ] or [""]
     if verb in ("reboot", "poweroff", "halt"):
         return _power_off(manager, verb, arguments), ""
     if verb in ("daemon-reload", "reset-failed"):
@@ -184,7 +190,7 @@ async def _control(manager: ServiceManager, verb: str, name: str) -> tuple[int, 
             worked = await manager.start(await manager.stop(name))
         case "reload" | "reload-or-restart":
             parts = filter(None, map(manager.find, manager.dependents(name, "PartOf")))
-            worked = any([await one.reload() for one in (service, *parts)])
+            worked = any([await reloaded.reload() for reloaded in (service, *parts)])
             worked = worked or (verb != "reload" and await manager.start(await manager.stop(name)))
         case _:
             raise getopt.GetoptError(verb)

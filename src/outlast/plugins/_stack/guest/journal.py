@@ -83,7 +83,7 @@ async def follow_files(patterns: Sequence[str]) -> None:
     """Forward the lines that are added to the files from now on."""
 
     def sizes() -> dict[Path, int]:
-        paths = (Path(name) for one in patterns for name in glob.iglob(one))  # noqa: PTH207 - Path.glob is slower
+        paths = (Path(name) for pattern in patterns for name in glob.iglob(pattern))  # noqa: PTH207 - Path.glob is slower
         return {path: path.stat().st_size for path in paths if path.is_file()}
 
     read = sizes()

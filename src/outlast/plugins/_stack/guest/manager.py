@@ -50,7 +50,9 @@ def _read(path: str) -> str:
 
 
 def _unit_files() -> list[str]:
-    return [str(path) for one in UNIT_DIRECTORIES for path in Path(one).parent.glob("system*/**/*")]
+    return [
+        str(path) for directory in UNIT_DIRECTORIES for path in Path(directory).parent.glob("system*/**/*")
+    ]
 
 
 async def _end(left: Callable[[], list[int]], number: int, timeout_s: float | None) -> None:
@@ -287,8 +289,8 @@ class ServiceManager:
         """Return the running services that name another in one of some directives."""
         return [
             key
-            for key, one in self._services.items()
-            if one.state == "active" and name in one.unit.related(*keys)
+            for key, service in self._services.items()
+            if service.state == "active" and name in service.unit.related(*keys)
         ]
 
     async def start(self, names: Iterable[str], without: Collection[str] = ()) -> bool:
@@ -317,10 +319,12 @@ class ServiceManager:
     async def stop(self, name: str) -> list[str]:
         """Stop a service after those that depend on it, and return them all."""
         names = [name]
-        for one in names:  # grows while it is walked
-            names += [other for other in self.dependents(one, "Requires", "PartOf") if other not in names]
-        for one in reversed(names):
-            await self._services[one].stop()
+        for unit_name in names:  # grows while it is walked
+            names += [
+                other for other in self.dependents(unit_name, "Requires", "PartOf") if other not in names
+            ]
+        for unit_name in reversed(names):
+            await self._services[unit_name].stop()
         return names
 
     def failed(self) -> list[str]:
@@ -331,8 +335,8 @@ class ServiceManager:
         """Abandon a shutdown, and start the enabled services. Without a shutdown, one-time jobs do not run again."""
         done = [
             name
-            for name, one in self._services.items()
-            if one.unit.get("Type") == "oneshot" and not one.unit.is_on("RemainAfterExit")
+            for name, service in self._services.items()
+            if service.unit.get("Type") == "oneshot" and not service.unit.is_on("RemainAfterExit")
         ]
         if self._shutdown and not self.power_off:
             self._shutdown.cancel()
@@ -353,9 +357,11 @@ class ServiceManager:
             await asyncio.shield(service.stop())
 
         jobs = {
-            one: asyncio.create_task(stop(one)) for name, one in self._services.items() if name not in kept
+            service: asyncio.create_task(stop(service))
+            for name, service in self._services.items()
+            if name not in kept
         }
         await asyncio.gather(*jobs.values())
-        marks = [one.mark for name, one in self._services.items() if name in kept]
+        marks = [service.mark for name, service in self._services.items() if name in kept]
         for number in (signal.SIGTERM, signal.SIGKILL):
             await _end(partial(processes.all_except, marks), number, TIMEOUT_S)

@@ -155,11 +155,14 @@ def _finish_network(site: LooseSite) -> None:
         site.networks.append(network)
 
     def widened(address: IPv4Interface) -> IPv4Interface:
-        return IPv4Interface((address.ip, min(one.prefixlen for one in site.networks if address.ip in one)))
+        return IPv4Interface(
+            (address.ip, min(network.prefixlen for network in site.networks if address.ip in network))
+        )
 
     stack.client = widened(client)
     for host in stack.hosts:
         host.addresses = list(map(widened, host.addresses))
         stack.names |= {
-            f"{host.name}-{number}": str(one.ip) for number, one in enumerate(host.addresses[1:], start=2)
+            f"{host.name}-{number}": str(interface.ip)
+            for number, interface in enumerate(host.addresses[1:], start=2)
         }

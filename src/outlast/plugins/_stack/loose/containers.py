@@ -71,8 +71,8 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
         members = classify(
             [container for container in _containers(site) if container.name not in other_nodes]
         )
-        has_patroni = any(_program(one) == "patroni" for one in members)
-        if not has_patroni and any(one.purpose == SERVER for one in members):
+        has_patroni = any(_program(member) == "patroni" for member in members)
+        if not has_patroni and any(member.purpose == SERVER for member in members):
             raise site.of("compose")[0].refusal(
                 "Outlast can place the containers of a Compose project only if its servers run Patroni"
             )
@@ -82,16 +82,22 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
         if not has_patroni:
             return False
         file = site.of("compose")[0]
-        site.subnet = _subnet(site, next(one.container for one in members if _program(one) == "patroni"))
+        site.subnet = _subnet(
+            site, next(member.container for member in members if _program(member) == "patroni")
+        )
         site.networks.append(site.subnet)
-        hosts = [_ContainerHost(site, file, one.container, _program(one)) for one in members if _program(one)]
+        hosts = [
+            _ContainerHost(site, file, member.container, _program(member))
+            for member in members
+            if _program(member)
+        ]
         for host in hosts:
             host.place()
             host.note_shared_volumes(hosts)
-    if keepers := [one.host for one in hosts if one.program == "zookeeper"]:
+    if keepers := [host.host for host in hosts if host.program == "zookeeper"]:
         supply_store(site, "zookeeper", keepers, {host.name: 2181 for host in keepers}, has_tls=False)
         site.note(file, "ZooKeeper's image configures it", "the lab uses default settings")
-    if not set.intersection(*(one.networks() for one in hosts)):
+    if not set.intersection(*(host.networks() for host in hosts)):
         site.note(file, "no network has all the containers", "the lab's hosts share one", decisive=True)
     site.note(
         file,
@@ -104,7 +110,7 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
 def _containers(site: LooseSite) -> Iterator[Container]:
     """Yield what ``docker compose up`` starts for each file. One that repeats a service's name is left out."""
     names: set[str] = set()
-    for file in sorted(site.of("compose"), key=lambda one: (len(one.path.parts), len(one.path.name))):
+    for file in sorted(site.of("compose"), key=lambda file: (len(file.path.parts), len(file.path.name))):
         _require_inside(site, file, file.path.with_name(".env"))
         project = load_project([file.source])
         services = as_mapping(project.model.get("services"))
@@ -143,7 +149,7 @@ def _program(member: Classified) -> str:
 
 def _echoed_scripts(container: Container) -> dict[str, str]:
     """Return the scripts that a Dockerfile writes with ``echo``, by path."""
-    runs = "\n".join(one.text for one in container.stage.runs) if container.stage else ""
+    runs = "\n".join(command.text for command in container.stage.runs) if container.stage else ""
     return {
         path: re.sub(r"\\n ?", "\n", text)
         for text, path in re.findall(r"\becho '(#![^']*)' *> *(/[\w./-]+)", runs)
@@ -171,7 +177,8 @@ def _subnet(site: LooseSite, node: Container) -> IPv4Network:
         rule.address.network for rule in site.rules if rule.admits and rule.address.network.prefixlen <= 24
     ]
     return next(
-        (one for one in expected if any(map(one.subnet_of, _DOCKER_POOLS))), IPv4Network("172.18.0.0/16")
+        (network for network in expected if any(map(network.subnet_of, _DOCKER_POOLS))),
+        IPv4Network("172.18.0.0/16"),
     )
 
 
@@ -179,12 +186,17 @@ def _note_left_out(site: LooseSite, member: Classified) -> None:
     """An application or a dashboard does not change a failover. A server, a proxy or a job that manages one may."""
     container = member.container
     text = " ".join(
-        [container.name, container.labels, *container.volumes, *(one.text for one in container.startup)]
+        [
+            container.name,
+            container.labels,
+            *container.volumes,
+            *(command.text for command in container.startup),
+        ]
     )
     is_in_path = member.purpose in ("pooler", *_COMMANDS) or any(
-        re.search(r"\bstream\s*\{|tcp_proxy", code_of(one.source.text))
-        for one in container.files
-        if one.source
+        re.search(r"\bstream\s*\{|tcp_proxy", code_of(file.source.text))
+        for file in container.files
+        if file.source
     )
     site.stack.differ(
         container.at.file,
@@ -205,7 +217,7 @@ class _ContainerHost:
         for entry in as_list(container.service.get("env_file")):
             _require_inside(site, file, Path(entry["path"]))
             site.placed |= {
-                one.file.origin for one in site.files if os.path.normpath(one.path) == entry["path"]
+                file.file.origin for file in site.files if os.path.normpath(file.path) == entry["path"]
             }
         names = sorted(container.hosts)
         address = next(filter(ADDRESS.fullmatch, names), "") or site.free_address(
@@ -235,9 +247,11 @@ class _ContainerHost:
         data = self.container.env.get(_DATA_VARIABLE, "")
         for target, mount in as_mapping(self.container.service.get("volumes")).items():
             source = mount.get("path") or mount.get("volume")
-            others = [one.container for one in hosts if one is not self and source in one.container.volumes]
+            others = [
+                other.container for other in hosts if other is not self and source in other.container.volumes
+            ]
             is_divided = data.startswith(f"{target}/") and all(
-                one.env.get(_DATA_VARIABLE) != data for one in others
+                other.env.get(_DATA_VARIABLE) != data for other in others
             )
             is_exchange = not (
                 "loses_writes" in mount
@@ -307,9 +321,9 @@ class _ContainerHost:
         container = self.container
         copies = container.stage.copies if container.stage else ()
         mounts = [
-            (one["path"], target)
-            for target, one in as_mapping(container.service.get("volumes")).items()
-            if "path" in one
+            (volume["path"], target)
+            for target, volume in as_mapping(container.service.get("volumes")).items()
+            if "path" in volume
         ]
         for origin, target in (*copies, *mounts):
             source = os.path.abspath(origin)  # noqa: PTH100 - links are not resolved
@@ -391,7 +405,7 @@ class _ContainerHost:
         """Return the major versions of PostgreSQL that its image names."""
         runs = self.container.stage.runs if self.container.stage else ()
         found = VERSION_IN_TAG.findall(self.container.base_image) + VERSION_IN_PACKAGE.findall(
-            " ".join(one.text for one in runs)
+            " ".join(command.text for command in runs)
         )
         return [version.partition(".")[0] for version in found]
 
@@ -402,7 +416,7 @@ class _ContainerHost:
                 self._differ(str(key), "the lab ignores it", key)
         for key in sorted(as_mapping(container.service.get("deploy")).keys() - {"replicas", "labels"}):
             self._differ(f"deploy.{key}", "the lab ignores it", "deploy")
-        absent = [one.name for one in container.files if one.target not in files]
+        absent = [file.name for file in container.files if file.target not in files]
         for name in dict.fromkeys([*container.missing, *absent]):
             self._differ(f"{name} is not among the given files", "the lab's host lacks it")
         for run in container.stage.runs if container.stage else ():

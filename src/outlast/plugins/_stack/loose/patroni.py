@@ -44,7 +44,7 @@ def place_patroni(site: LooseSite) -> None:
         listings += [
             site.replicas(),
             remote(endpoint.host for endpoint in store_of(first)[1]),
-            *(list(members(one).values()) for one in site.of("etcd")),
+            *(list(members(file).values()) for file in site.of("etcd")),
         ]
     for host, address in site.add_other_nodes(first, *listings):
         if first.variables and _is_for_one_node(first.variables):
@@ -176,7 +176,7 @@ def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str)
         for key, value in (("username", user), ("password", RANDOM_PASSWORD)):
             variable = f"PATRONI_{role}_{key}".upper()
             is_stated = any(login[key].text for login in logins) or any(
-                variable in one.code for one in site.files
+                variable in file.code for file in site.files
             )
             if value and not is_stated and (user or any(login.entries for login in logins)):
                 extend_unit(host, unit, f"Environment={variable}={value}")
@@ -196,8 +196,8 @@ def _place_server_files(site: LooseSite, host: StackHost, file: LooseFile, secti
     data, stated = (section[key].text.rstrip("/") for key in ("data_dir", "config_dir"))
     directory = PurePosixPath(SEED_DIRECTORY if stated in ("", data) else stated)
     base = directory / (section["custom_conf"].text or "postgresql.conf")
-    given = [one for one in site.files if one.path.name.endswith("postgresql.base.conf")]
-    if conf := site.pick(host, given or [one for one in site.files if one.path.name.endswith(base.name)]):
+    given = [file for file in site.files if file.path.name.endswith("postgresql.base.conf")]
+    if conf := site.pick(host, given or [file for file in site.files if file.path.name.endswith(base.name)]):
         site.put(host, str(base), conf)
     hba_file = section["parameters.hba_file"].text
     path = str(directory / (hba_file or "pg_hba.conf")).replace(

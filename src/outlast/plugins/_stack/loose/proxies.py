@@ -148,7 +148,7 @@ def _spread(
             site.note(
                 picked,
                 "it does not name its host",
-                f"the lab runs it on {', '.join(one.name for one in likely)}",
+                f"the lab runs it on {', '.join(node.name for node in likely)}",
             )
         elif program != "vip-manager":
             site.note(
@@ -245,7 +245,7 @@ def _supply_auth_files(site: LooseSite) -> None:
     for pooler in (pgbouncer_in(file.source) for file in site.of("pgbouncer")):
         if not pooler.is_complete or any(name.startswith("auth_") for name in pooler.settings.entries):
             return
-    for _, host, file, path in [one for one in site.started if one[0] == "pgbouncer"]:
+    for _, host, file, path in [command for command in site.started if command[0] == "pgbouncer"]:
         text = with_last_general_setting(file.file.text, "auth_file", "/etc/pgbouncer/userlist.txt")
         host.files[path] = file.rewritten(text).file
         site.note(file, "it has no login settings", "the lab's copy has an auth_file")
@@ -268,7 +268,7 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
         list(peers.values()) or floating,
         lambda file: hosts_in(file.settings.get("listen_addresses")),
     )
-    for _, host, file, path in [one for one in site.started if one[0] == "pgpool"]:
+    for _, host, file, path in [command for command in site.started if command[0] == "pgpool"]:
         has_include = any(line.name == "include" for line in parse_conf(file.file.text, "pgpool"))
         if not file.pgpool.numbered("backend_port") and not has_include:
             ports = (f"backend_port{backend.number} = {backend.port}" for backend in file.pgpool.backends)
@@ -278,7 +278,7 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
 
 def place_pgpool_files(site: LooseSite) -> None:
     """Give each Pgpool-II the files beside its main one. Call it once the files with passwords are placed."""
-    for _, host, main, path in [one for one in site.started if one[0] == "pgpool"]:
+    for _, host, main, path in [command for command in site.started if command[0] == "pgpool"]:
         logins = pgpool_logins(with_units(site.stack))
         directory = path.rpartition("/")[0]
         for number in [number for number, name in _watchdogs(main).items() if site.find(name) is host]:
@@ -288,11 +288,11 @@ def place_pgpool_files(site: LooseSite) -> None:
             "pool_passwd": "".join(f"{user}:TEXT{word}\n" for user, word in logins.items()),
             "pool_hba.conf": "host all all 0.0.0.0/0 md5\n",
         }.items():
-            if file := site.pick(host, [one for one in site.files if one.path.name.endswith(name)]):
+            if file := site.pick(host, [file for file in site.files if file.path.name.endswith(name)]):
                 site.put(host, f"{directory}/{name}", file)
             else:
                 host.supply(f"{directory}/{name}", text)
-                is_needed = name == "pcp.conf" and any(one.find(r"\bpcp_\w+_node\b") for one in site.files)
+                is_needed = name == "pcp.conf" and any(file.find(r"\bpcp_\w+_node\b") for file in site.files)
                 site.note(
                     site.of("pgpool")[0],
                     f"there is no {name}",

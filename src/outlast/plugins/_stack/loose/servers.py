@@ -31,7 +31,8 @@ def place_repmgr(site: LooseSite) -> None:
     ):
         nodes.append((host, _copy(first, number, host.name, address)))
         if any(
-            one.find(rf"\b({re.escape(site.nodes[0].address)}|{site.nodes[0].name})\b") for one in site.of("")
+            file.find(rf"\b({re.escape(site.nodes[0].address)}|{site.nodes[0].name})\b")
+            for file in site.of("")
         ):
             site.note(
                 first,
@@ -43,7 +44,7 @@ def place_repmgr(site: LooseSite) -> None:
         stated = re.findall(
             r"repmgr\b[^;&|\n]*(?:-f|--config-file)[ =]*(/[\w./-]+)", "\n".join(file.settings.values())
         )
-        stated += [path for one in site.of("") for path in one.find(r"/[\w./-]+/repmgr\.conf")]
+        stated += [path for file in site.of("") for path in file.find(r"/[\w./-]+/repmgr\.conf")]
         path = next(iter(stated), "/etc/repmgr.conf")
         _ServerSetup(
             site, host, file, file.settings.get("data_directory", ""), file.repmgr.login["port"]
@@ -109,7 +110,7 @@ class _ServerSetup:
         site, host, file = self.site, self.host, self.file
         self._configure()
         for script in (file.settings.get("recovery_1st_stage_command"), "pgpool_remote_start"):
-            if found := site.pick(host, [one for one in site.files if one.path.name == script]):
+            if found := site.pick(host, [file for file in site.files if file.path.name == script]):
                 site.put(host, f"{self.data}/{script}", found)
         name = next(iter(file.find(r"systemctl\s+(?:re)?start\s+(postgres[\w@.-]*)")), "postgresql")
         name = site.run(host, "postgres", None, "", name.removesuffix(".service"))
@@ -139,7 +140,7 @@ class _ServerSetup:
                 if starts
                 else "it stays down in the lab, so the return of a failed node is not tested",
             )
-        if own := site.pick(host, [one for one in site.files if one.path.name.endswith("first-boot.sh")]):
+        if own := site.pick(host, [file for file in site.files if file.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
         else:  # the data directory points to the configuration, so that a script's plain "pg_ctl -D" works too
             pointer = (
@@ -155,7 +156,8 @@ class _ServerSetup:
     def _configure(self) -> None:
         site, host = self.site, self.host
         main = site.pick(
-            host, [one for one in site.of("postgresql") if re.search(r"postgresql(?!\.auto)", one.path.name)]
+            host,
+            [file for file in site.of("postgresql") if re.search(r"postgresql(?!\.auto)", file.path.name)],
         )
         hba = f"{self.directory}/pg_hba.conf"
         if main:
@@ -168,7 +170,7 @@ class _ServerSetup:
         if rules := site.pick(host, site.of("pg_hba")):
             site.put(host, hba, rules)
         for name in ("pg_ident.conf", "pg_ctl.conf", "start.conf"):
-            if other := site.pick(host, [one for one in site.files if one.path.name == name]):
+            if other := site.pick(host, [file for file in site.files if file.path.name == name]):
                 site.put(host, f"{self.directory}/{name}", other)
         text = f"data_directory = '{self.data}'\nhba_file = '{hba}'\nlisten_addresses = '*'\nport = {self.port}\n"
         text += "wal_log_hints = on\n" + (
@@ -176,7 +178,9 @@ class _ServerSetup:
         )
         text += "wal_keep_size = 256MB\n" if float(_version(site)) >= 13 else ""
         text += (
-            "include_dir = 'conf.d'\n" if any(one.path.parent.name == "conf.d" for one in site.files) else ""
+            "include_dir = 'conf.d'\n"
+            if any(file.path.parent.name == "conf.d" for file in site.files)
+            else ""
         )
         self._supply(f"{self.directory}/postgresql.conf", text, "one with asynchronous replication")
         if not rules:

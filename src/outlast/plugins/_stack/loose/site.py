@@ -115,10 +115,10 @@ class LooseSite:
 
     def _address(self, name: str) -> str:
         known = self.stated | self.stack.names
-        alike = [one for one in known if machine_of(one) == machine_of(name)]
+        alike = [other for other in known if machine_of(other) == machine_of(name)]
         if ADDRESS.fullmatch(name) or name in known:
             return known.get(name, name)
-        return known[alike[0]] if alike and not any(in_other_domains(one, name) for one in alike) else ""
+        return known[alike[0]] if alike and not any(in_other_domains(other, name) for other in alike) else ""
 
     def host(self, file: LooseFile, name: str, label: str = "", *, is_node: bool = False) -> StackHost:
         """Return the host that a file names, adding it if it is new. label: what to call a bare address."""
@@ -133,7 +133,11 @@ class LooseSite:
                 raise file.refusal(f"the files name more than {HOSTS_MAX} hosts")
             if not (address := self._address(name)):
                 address = self.free_address(is_node=is_node)
-                skipped = [one for one in self.replicas() if one in self._written and not self.find(one)]
+                skipped = [
+                    replica
+                    for replica in self.replicas()
+                    if replica in self._written and not self.find(replica)
+                ]
                 is_unlucky = is_node and bool(
                     skipped or (self.replicas() and not self._admits(address, True))
                 )
@@ -157,7 +161,7 @@ class LooseSite:
         name = re.sub(r"[^A-Za-z0-9_]+", "-", wanted.partition(".")[0]).strip("-_")[:50] or "host"
         known = self.stated | self.stack.names | dict.fromkeys((CLIENT, "hosts"), "reserved")
         names = (name, *(f"{name.rstrip('0123456789')}{number}" for number in range(2, len(known) + 3)))
-        return next(one for one in names if known.get(one, address) == address)
+        return next(candidate for candidate in names if known.get(candidate, address) == address)
 
     def add_node(self, file: LooseFile, names: Sequence[str], label: str) -> StackHost:
         """Add the host of a node's own file. names: all that the file calls its host."""
@@ -173,7 +177,7 @@ class LooseSite:
         if addresses and label in self.stated:  # the node knows its name better than a proxy does
             self.stated[label] = addresses[0]
         host = self.host(file, names[0], label, is_node=True)
-        host.addresses += [IPv4Interface(f"{one}/24") for one in addresses if not self.find(one)]
+        host.addresses += [IPv4Interface(f"{address}/24") for address in addresses if not self.find(address)]
         self.stack.names |= {
             name: host.address for name in names if _NAME.fullmatch(name) and not self.find(name)
         }
@@ -185,16 +189,18 @@ class LooseSite:
         """Add the nodes without a file, and return how each is addressed. listings: lists of nodes, best first."""
         first = self.nodes[0]
         complete = (
-            one for one in listings if one[1:] and all(node in map(self.find, one) for node in self.nodes)
+            listing
+            for listing in listings
+            if listing[1:] and all(node in map(self.find, listing) for node in self.nodes)
         )
         names = list(next(complete, ()))
         if not names and len(self.nodes) == 1:
-            names = [one for one in self.replicas() if not self.find(one)] or ["", ""]
+            names = [replica for replica in self.replicas() if not self.find(replica)] or ["", ""]
         added = []
         for name in names:
             if self.find(name) not in self.nodes:
                 label = next(
-                    (one for one, at in self.stated.items() if at == name), self.unused_name(first.name)
+                    (alias for alias, at in self.stated.items() if at == name), self.unused_name(first.name)
                 )
                 host = self.host(file, name or label, label, is_node=True)
                 added.append((host, name or host.address))
@@ -208,9 +214,10 @@ class LooseSite:
         """Return the single addresses that may replicate."""
         allowed = [rule.address for rule in self.rules if rule.is_replication and rule.admits]
         return remote(
-            str(one.ip)
-            for one in allowed
-            if one.network.prefixlen == 32 or (one.ip != one.network[0] and one.ip.packed[3])
+            str(interface.ip)
+            for interface in allowed
+            if interface.network.prefixlen == 32
+            or (interface.ip != interface.network[0] and interface.ip.packed[3])
         )
 
     def _admits(self, address: str, is_node: bool) -> bool:
@@ -233,7 +240,9 @@ class LooseSite:
         networks = [self.subnet] if self.subnet else networks
         taken = {*self._written, *self.stack.names.values(), *([] if is_node else self.replicas())}
         offered = (
-            str(one) for net in networks for one in islice(net.hosts(), 10 * (net.prefixlen <= 24), 250)
+            str(address)
+            for net in networks
+            for address in islice(net.hosts(), 10 * (net.prefixlen <= 24), 250)
         )
         free = [address for address in remote(islice(offered, _CANDIDATES_MAX)) if address not in taken]
         if not free:

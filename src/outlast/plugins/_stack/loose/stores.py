@@ -125,8 +125,8 @@ def _place_etcd(site: LooseSite, files: Sequence[LooseFile], patroni: LooseFile)
     for file in files:
         dialled = remote(endpoint.host for endpoint in store_of(patroni)[1])
         own = _own_etcd(file) or dialled or [site.nodes[0].name]
-        if address := next((one for one in own if re.fullmatch(r"[\d.]+", one)), ""):
-            site.stated |= {one: address for one in own if re.search("[a-zA-Z]", one)}
+        if address := next((name for name in own if re.fullmatch(r"[\d.]+", name)), ""):
+            site.stated |= {name: address for name in own if re.search("[a-zA-Z]", name)}
         if (host := site.host(file, own[0], "etcd1")) in done:
             raise file.refusal("several members of etcd share one address")
         done.append(host)
@@ -236,7 +236,9 @@ def supply_store(
             text = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\n"
             text += f"clientPort={ports[host.name]}\n"
             text += "admin.enableServer=false\n"
-            text += "".join(f"server.{at}={one.address}:2888:3888\n" for at, one in enumerate(hosts, start=1))
+            text += "".join(
+                f"server.{at}={member.address}:2888:3888\n" for at, member in enumerate(hosts, start=1)
+            )
             host.supply("/var/lib/zookeeper/myid", f"{number}\n")
         else:
             text = (_etcd if program == "etcd" else _consul)(host, hosts, ports[host.name], has_tls)
@@ -251,7 +253,7 @@ def _etcd(host: StackHost, hosts: Sequence[StackHost], port: int, has_tls: bool)
         "ADVERTISE_CLIENT_URLS": f"{scheme}://{host.address}:{port}",
         "LISTEN_PEER_URLS": f"http://{host.address}:2380",
         "INITIAL_ADVERTISE_PEER_URLS": f"http://{host.address}:2380",
-        "INITIAL_CLUSTER": ",".join(f"{one.name}=http://{one.address}:2380" for one in hosts),
+        "INITIAL_CLUSTER": ",".join(f"{member.name}=http://{member.address}:2380" for member in hosts),
         "ENABLE_V2": "true",
     } | ({"CERT_FILE": _CERTIFICATE, "KEY_FILE": _KEY} if has_tls else {})
     return "".join(f"ETCD_{name}={value}\n" for name, value in options.items())
@@ -265,7 +267,7 @@ def _consul(host: StackHost, hosts: Sequence[StackHost], port: int, has_tls: boo
         "bind_addr": host.address,
         "client_addr": "0.0.0.0",
         "ports": {"http": -1, "https": port} if has_tls else {"http": port},
-        "retry_join": [one.address for one in hosts if one is not host],
+        "retry_join": [member.address for member in hosts if member is not host],
         "retry_interval": "1s",
         "disable_update_check": True,
     } | ({"cert_file": _CERTIFICATE, "key_file": _KEY} if has_tls else {})

@@ -59,7 +59,7 @@ class CarriedCut(SteppedFault):
                 if address != own:
                     rules.append(replace(rule, sources=ends[:1], destinations=ends[1:]))
                     links.append(
-                        " → ".join(ends) + "".join(f" port {one}" for one in sorted(set(rule.ports)))
+                        " → ".join(ends) + "".join(f" port {number}" for number in sorted(set(rule.ports)))
                     )
                     if not rule.ports or port in rule.ports:
                         action.before[peer] = {

@@ -226,8 +226,8 @@ def _add_nodes(member: Classified, draft: Draft) -> list[DraftNode]:
 def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
     values = [
         value
-        for one in containers
-        for value in (one.image, *one.env.values(), *as_list(one.service.get("command")))
+        for container in containers
+        for value in (container.image, *container.env.values(), *as_list(container.service.get("command")))
     ]
     if unset := [value for value in values if isinstance(value, Text) and value.unset]:
         names = dict.fromkeys(name for value in unset for name in value.unset)
@@ -299,7 +299,11 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
     used = {note.at for note in draft.notes if note.action is Action.TAKEN}
     _note_wiring(
         draft,
-        [one for one in members if one.container.at in used and one.purpose in (SERVER, "etcd", *PROXIES)],
+        [
+            member
+            for member in members
+            if member.container.at in used and member.purpose in (SERVER, "etcd", *PROXIES)
+        ],
     )
     for member in members:
         container = member.container
@@ -321,14 +325,17 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
 
 def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
     """Record the members that a server cannot reach, and the data volumes that are shared or lose writes."""
-    for server, other in product((one.container for one in members if one.purpose == SERVER), members):
+    for server, other in product(
+        (member.container for member in members if member.purpose == SERVER), members
+    ):
         mine, theirs = (
-            set(as_mapping(one.service.get("networks"))) or {"default"} for one in (server, other.container)
+            set(as_mapping(container.service.get("networks"))) or {"default"}
+            for container in (server, other.container)
         )
         if not mine & theirs:
             yours = f"{server.name} shares no network with some other members"
             draft.differ(server.place("networks"), yours, "the lab has one network")
-    for container in (one.container for one in members if one.purpose not in PROXIES):
+    for container in (member.container for member in members if member.purpose not in PROXIES):
         for target, mount in as_mapping(container.service.get("volumes")).items():
             if not _DATA_DIRECTORY.search(target) or "." in target.rpartition("/")[2]:
                 continue

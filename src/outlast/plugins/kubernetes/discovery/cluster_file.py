@@ -134,17 +134,17 @@ async def _examine(
 
 async def _both(first: Awaitable[FirstT], second: Awaitable[SecondT]) -> tuple[FirstT, SecondT]:
     """Await two calls at once. Both end before an error is raised, so that no kubectl is left running."""
-    one, other = await asyncio.gather(first, second, return_exceptions=True)
+    first_result, other = await asyncio.gather(first, second, return_exceptions=True)
     if isinstance(other, BaseException):
         raise other
-    if isinstance(one, BaseException):
-        raise one
-    return one, other
+    if isinstance(first_result, BaseException):
+        raise first_result
+    return first_result, other
 
 
 def _container(group: PodGroup, stated: str | None) -> str:
     pod = group.pods[0]
-    names = [one["name"] for one in pod.document["spec"]["containers"]]
+    names = [container["name"] for container in pod.document["spec"]["containers"]]
     if stated is not None and stated not in names:
         raise ConfigError(
             f"the pod {pod.name} has no container {stated}; its containers are {', '.join(names)}",
@@ -188,7 +188,9 @@ def _earlier_options(earlier: KubernetesSpec, stated: Mapping[str, str]) -> dict
 def _with_edits(found: dict[str, Any], earlier: AttachedSpec, *, keep_name: bool) -> dict[str, Any]:
     """Merge the discovered keys with the earlier file's other keys, and keep the earlier names of the nodes."""
     kept = {
-        one.name: getattr(earlier, one.name) for one in fields(AttachedSpec) if one.name not in _DISCOVERED
+        field.name: getattr(earlier, field.name)
+        for field in fields(AttachedSpec)
+        if field.name not in _DISCOVERED
     }
     keys = kept | found | ({"name": earlier.name} if keep_name else {})
     if isinstance(earlier, KubernetesSpec):

@@ -73,7 +73,7 @@ async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[DatabaseLogin]
     known = next((login for login in logins if login.secret == name and key in ("", login.key)), None)
     if known and user in ("", known.user):
         return _completed(known, values)
-    guesses = [*(one for one in _PASSWORD_KEYS if one in values), *(values if len(values) == 1 else ())]
+    guesses = [*(key for key in _PASSWORD_KEYS if key in values), *(values if len(values) == 1 else ())]
     login = _completed(DatabaseLogin(secret=name, key=key or next(iter(guesses), "password")), values)
     if user and login.user not in ("", user) and not key:
         raise ConfigError(

@@ -33,8 +33,8 @@ async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
     selector = source.options.get("selector", "")
     pods = await _lasting_pods(kubectl, selector)
     groups = _groups(pods)
-    matches = [one for one in groups if one.name == source.cluster] or [
-        one for one in groups if _also_called(one, source.cluster)
+    matches = [group for group in groups if group.name == source.cluster] or [
+        group for group in groups if _also_called(group, source.cluster)
     ]
     if selector and pods and not matches:
         matches = groups or [PodGroup(SelectedPods(), source.cluster, pods)]
@@ -97,14 +97,15 @@ async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[P
     async def resources(kind: ClusterKind) -> list[PodGroup]:
         with contextlib.suppress(KubectlError):  # the operator is not installed, or its resources are denied
             return [
-                PodGroup(kind, one["metadata"]["name"], ()) for one in await kubectl.items(kind.resource_type)
+                PodGroup(kind, resource["metadata"]["name"], ())
+                for resource in await kubectl.items(kind.resource_type)
             ]
         return []
 
     groups = _groups(pods)
-    running = {(one.kind, one.name) for one in groups}
+    running = {(group.kind, group.name) for group in groups}
     for listed in await asyncio.gather(*(resources(kind) for kind in KINDS if kind.resource_type)):
-        groups += [one for one in listed if (one.kind, one.name) not in running]
+        groups += [group for group in listed if (group.kind, group.name) not in running]
     selector = source.options.get("selector")
     wanted = f"that matches {selector}" if selector else f"in a cluster named {source.cluster}"
     missing = f"the namespace {source.namespace} (context {kubectl.context}) has no PostgreSQL pod {wanted}"
@@ -121,8 +122,8 @@ async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[P
 def _described(groups: Sequence[PodGroup]) -> str:
     return listed_names(
         [
-            f"{one.name} ({one.kind.title}: {listed_names([pod.name for pod in one.pods]) or 'no pods'})"
-            for one in groups
+            f"{group.name} ({group.kind.title}: {listed_names([pod.name for pod in group.pods]) or 'no pods'})"
+            for group in groups
         ]
     )
 

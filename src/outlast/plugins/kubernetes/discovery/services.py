@@ -25,7 +25,7 @@ async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str
     """
     if stated == "":
         return "", layout.port
-    services = {one["metadata"]["name"]: one for one in await kubectl.items("services")}
+    services = {service["metadata"]["name"]: service for service in await kubectl.items("services")}
     if stated is not None:
         return _stated(services, stated, layout.port)
     usual = [name for name in layout.services if name in services]
@@ -55,7 +55,7 @@ def _stated(services: Mapping[str, Service], stated: str, server_port: int) -> t
             key="--service",
             hint="specify a Service that is not headless",
         )
-    ports = [one["port"] for one in _ports(services[name])]
+    ports = [entry["port"] for entry in _ports(services[name])]
     port = (
         int(wanted) if wanted else _port(services[name], server_port) or (ports[0] if len(ports) == 1 else 0)
     )
@@ -86,6 +86,6 @@ def _ports(service: Service) -> Sequence[Mapping[str, Any]]:
 def _port(service: Service, server_port: int) -> int | None:
     """Return the Service port that routes to PostgreSQL, or None."""
     ports = _ports(service)
-    by_number = (one for one in ports if server_port in (one.get("targetPort"), one["port"]))
-    by_name = (one for one in ports if f"{one.get('targetPort')}".startswith(("postgres", "pg")))
+    by_number = (entry for entry in ports if server_port in (entry.get("targetPort"), entry["port"]))
+    by_name = (entry for entry in ports if f"{entry.get('targetPort')}".startswith(("postgres", "pg")))
     return (next(by_number, None) or next(by_name, {})).get("port")

@@ -100,10 +100,10 @@ def dig(document: Mapping[str, Any], path: str, default: Any = None) -> Any:
 def named_port(container: Mapping[str, Any], *names: str) -> int | None:
     """Return the number of a container's port that has one of these names."""
     ports = container.get("ports") or ()
-    return next((one["containerPort"] for one in ports if one.get("name") in names), None)
+    return next((port["containerPort"] for port in ports if port.get("name") in names), None)
 
 
 def owner_of(pod: Pod) -> tuple[str, str]:
     """Return the kind and the name of a pod's controller; both are empty if it has none."""
     owners = pod.document["metadata"].get("ownerReferences") or ()
-    return next(((one["kind"], one["name"]) for one in owners if one.get("controller")), ("", ""))
+    return next(((owner["kind"], owner["name"]) for owner in owners if owner.get("controller")), ("", ""))

@@ -54,7 +54,7 @@ class CloudNativePG(ClusterKind):
 
 
 def _logins(name: str, spec: Mapping[str, Any]) -> list[DatabaseLogin]:
-    bootstraps = [one for one in dig(spec, "bootstrap", {}).values() if isinstance(one, Mapping)]
+    bootstraps = [section for section in dig(spec, "bootstrap", {}).values() if isinstance(section, Mapping)]
     bootstrap = bootstraps[0] if bootstraps else {}
     database = bootstrap.get("database", "")
     logins = [DatabaseLogin("", database, dig(bootstrap, "secret.name", f"{name}-app"))]
@@ -129,7 +129,7 @@ class CloudNativeManager(ResourceManager):
 def _promotion(status: Mapping[str, Any], pod: str) -> dict[str, Any]:
     """Return the fields of the status that start a switchover."""
     now = datetime.now(UTC)
-    conditions = {one["type"]: one for one in status.get("conditions") or ()}
+    conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
     before = conditions.get("Ready", {})
     since = before["lastTransitionTime"] if before.get("status") == "False" else f"{now:%Y-%m-%dT%H:%M:%SZ}"
     conditions["Ready"] = {

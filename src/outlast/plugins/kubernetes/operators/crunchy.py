@@ -60,10 +60,10 @@ class Crunchy(ClusterKind):
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
         """Return the layout from the resource, the pods and Patroni's configuration."""
         listed = sorted(dig(group.resource, "spec.users", ()), key=_lacks_superuser)
-        names = [one["name"] for one in listed] or (
+        names = [user["name"] for user in listed] or (
             [group.name] if group.resource else ["postgres", group.name]
         )
-        secret_names = {one["name"]: one.get("secretName") for one in listed}  # only Percona has this key
+        secret_names = {user["name"]: user.get("secretName") for user in listed}  # only Percona has this key
         scope = f"{group.name}-ha"
         return Layout(
             selector={_CLUSTER: group.name, **_DATABASE},

@@ -57,7 +57,7 @@ class SelectedPods(ClusterKind):
 
     def container_of(self, pod: Pod) -> str:
         """Return the container that shows most signs of Patroni or PostgreSQL, else the first."""
-        best = max(pod.document["spec"]["containers"], key=lambda one: _signs(pod, one))
+        best = max(pod.document["spec"]["containers"], key=lambda container: _signs(pod, container))
         return str(best["name"])
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
@@ -124,8 +124,10 @@ class PlainPatroni(SelectedPods):
 async def stored_settings(kubectl: Kubectl, scope: str) -> Mapping[str, Any] | None:
     """Return Patroni's dynamic configuration from Kubernetes, or None if it is stored elsewhere or unreadable."""
     name = f"{scope}-config"
-    for one in await asyncio.gather(*(readable(kubectl, kind, name) for kind in ("endpoints", "configmap"))):
-        if settings := _annotation(one or {}, "config"):
+    for resource in await asyncio.gather(
+        *(readable(kubectl, kind, name) for kind in ("endpoints", "configmap"))
+    ):
+        if settings := _annotation(resource or {}, "config"):
             return settings
     return None
 
@@ -171,7 +173,7 @@ def _logins(variables: Variables) -> Sequence[DatabaseLogin]:
 def _signs(pod: Pod, container: Mapping[str, Any]) -> tuple[int, int]:
     """Return how many signs of Patroni a container shows, and how many of PostgreSQL."""
     variables = stated_variables(pod, container)
-    ports = {one["containerPort"] for one in container.get("ports") or ()}
+    ports = {port["containerPort"] for port in container.get("ports") or ()}
     command = " ".join(
         (container.get("image", ""), *container.get("command", ()), *container.get("args", ()))
     )

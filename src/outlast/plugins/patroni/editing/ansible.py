@@ -51,7 +51,7 @@ class AutobaseEditor(ConfigEditor):
             if root[-1:] == ("vars",) or (not root and "all" not in mapping)
         ]
         wanted = {*variables, *(["postgresql_parameters"] if change.parameters else [])}
-        for source, root, mapping in sorted(found, key=lambda one: -len(wanted & one[2].keys())):
+        for source, root, mapping in sorted(found, key=lambda entry: -len(wanted & entry[2].keys())):
             values = placed(mapping, (), {(name,): value for name, value in variables.items()})
             values |= _parameters(mapping.get("postgresql_parameters"), change)
             yield {source.file: with_values(source.text, {(*root, *k): v for k, v in values.items()})}

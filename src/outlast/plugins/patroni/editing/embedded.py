@@ -36,14 +36,18 @@ class EmbeddedEditor(ConfigEditor):
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Change every block, and keep its indentation."""
-        yield {one.file: _BLOCK.sub(partial(_edited, one.file, change), one.text) for one in sources}
+        yield {
+            source.file: _BLOCK.sub(partial(_edited, source.file, change), source.text) for source in sources
+        }
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Give the steps for a patroni.yml, except that a container reads its own sections only when it starts."""
         blocks = [
-            Source(one.file, dedent(block[3])) for one in sources for block in _BLOCK.finditer(one.text)
+            Source(source.file, dedent(block[3]))
+            for source in sources
+            for block in _BLOCK.finditer(source.text)
         ]
-        steps, edits = _shared_and_own([one for one in blocks if _SECTION.search(one.text)], change)
+        steps, edits = _shared_and_own([block for block in blocks if _SECTION.search(block.text)], change)
         if edits:
             steps += map(untested, [*([_DEVICE] if _enables_watchdog(change) else []), _VOLUMES, RECREATE])
         return with_ctl_config([*steps, *_checks(change)])

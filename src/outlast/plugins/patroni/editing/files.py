@@ -157,7 +157,7 @@ def _shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[
     dynamic = dynamic_settings(change)
     own = [_overridden(source.yaml([]).data, dynamic) for source in sources]
     shared = {
-        path: value for path, value in dynamic.items() if not own or any(path not in one for one in own)
+        path: value for path, value in dynamic.items() if not own or any(path not in keys for keys in own)
     }
     why = "Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: "
     steps = [why + step if step.startswith(_EDIT_CONFIG) else step for step in edit_config(change, shared)]
@@ -224,7 +224,10 @@ class ShowConfigEditor(ConfigEditor):
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Set the keys at the top."""
         settings = dynamic_settings(change)
-        yield {one.file: with_values(one.text, placed(one.yaml([]).data, (), settings)) for one in sources}
+        yield {
+            source.file: with_values(source.text, placed(source.yaml([]).data, (), settings))
+            for source in sources
+        }
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """The file is only a copy."""

@@ -47,7 +47,7 @@ class OperatorEditor(ConfigEditor):
                     if values := _values(root, mapping, change):
                         is_other = value_at(mapping, ("metadata", "name")) != change.before.name
                         found.append((is_other, source, line, {(*root, *k): v for k, v in values.items()}))
-        for _, source, line, values in sorted(found, key=lambda one: one[0]):
+        for _, source, line, values in sorted(found, key=lambda entry: entry[0]):
             yield {source.file: with_values(source.text, values, line=line, shared=False)}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:

@@ -65,7 +65,7 @@ class OperatorImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Take one cluster and its pooler."""
         found = list(resources(source, _OURS, draft))
-        chosen = _chosen([one for one in found if _is_cluster(one)], draft)
+        chosen = _chosen([document for document in found if _is_cluster(document)], draft)
         if chosen is not None:
             _take_cluster(chosen, draft)
         for resource in found:

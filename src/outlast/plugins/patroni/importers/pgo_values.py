@@ -31,7 +31,7 @@ def _matches(values: Values, chart: str) -> bool:
     instances = values.get("instances")
     if not isinstance(instances, list | None):
         return False
-    has_sets = any(lookup(one, "dataVolumeClaimSpec") for one in instances or ())
+    has_sets = any(lookup(instance, "dataVolumeClaimSpec") for instance in instances or ())
     if has_sets or chart in ("postgrescluster", "pg-db") or values.keys() & _CRUNCHY_KEYS:
         return True
     is_minimal = values.keys() <= {"postgresVersion", "apiVersion", "name", "patroni", "users"}

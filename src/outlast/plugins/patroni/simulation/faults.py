@@ -58,7 +58,12 @@ class AimedFault:
         cluster, unplugged = self.cluster, self.cluster.world.network.unplugged
         if off := sorted(cluster.powered_off.intersection(self.targets)):
             raise HostError(f"cannot freeze {off[0]}: the host is powered off")
-        paused = [one for host in self.targets for one in cluster.processes(host).values() if one.is_running]
+        paused = [
+            process
+            for host in self.targets
+            for process in cluster.processes(host).values()
+            if process.is_running
+        ]
         unplugged.update(self.targets)
         for process in paused:
             process.pause()
@@ -105,7 +110,9 @@ class AimedFault:
                 world.servers[process.host].stop("fast")
 
         def wait_for_end() -> None:
-            if not world.changes.until(lambda: not any(one.is_alive for one in processes), END_TIMEOUT_S):
+            if not world.changes.until(
+                lambda: not any(process.is_alive for process in processes), END_TIMEOUT_S
+            ):
                 raise HostError(f"cannot heal the fault: the process did not exit within {END_TIMEOUT_S:g} s")
 
         return wait_for_end

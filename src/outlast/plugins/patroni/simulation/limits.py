@@ -193,7 +193,13 @@ def _kinds_of(target: str, spec: ClusterSpec) -> set[str]:
         return {"node"}
     if any(node.name == target for node in spec.nodes):
         return {"node"}
-    if target in ("dcs-leader", "dcs-member", "dcs-majority", "dcs-all", *(one.name for one in spec.dcs)):
+    if target in (
+        "dcs-leader",
+        "dcs-member",
+        "dcs-majority",
+        "dcs-all",
+        *(member.name for member in spec.dcs),
+    ):
         return {"dcs"}
     return {"client" if target in ("client", CLIENT_HOST) else "other"}
 

@@ -52,15 +52,19 @@ def two_writers_s(acked: Sequence[Writes]) -> float:
         writers[writes.branch.timeline, writes.branch.writer].append(writes)
     if len(writers) < 2:
         return 0.0
-    firsts = {writer: min(one.first_acked for one in ranges) for writer, ranges in writers.items()}
-    lasts = {writer: max(one.last_acked for one in ranges) for writer, ranges in writers.items()}
+    firsts = {writer: min(writes.first_acked for writes in ranges) for writer, ranges in writers.items()}
+    lasts = {writer: max(writes.last_acked for writes in ranges) for writer, ranges in writers.items()}
     spans = []
     for writer, ranges in writers.items():
         newer = min((at for other, at in firsts.items() if other[0] > writer[0]), default=math.inf)
-        late = [one for one in ranges if one.first_sent + (one.size - 1) / one.worker.rate_per_s > newer]
+        late = [
+            writes
+            for writes in ranges
+            if writes.first_sent + (writes.size - 1) / writes.worker.rate_per_s > newer
+        ]
         if late:
-            start = max(newer, min(one.first_sent for one in late))
-            spans.append((start, max(start + 0.001, *(one.last_acked for one in late))))
+            start = max(newer, min(writes.first_sent for writes in late))
+            spans.append((start, max(start + 0.001, *(writes.last_acked for writes in late))))
         spans += [
             (max(firsts[writer], firsts[other]), min(lasts[writer], lasts[other]))
             for other in writers

@@ -97,9 +97,9 @@ class TermCommits:
     ) -> None:
         self._term = term
         self._samples = samples = term.samples
-        self._flushed = list(accumulate((one.flushed for one in samples), max))
-        self._received = list(accumulate((max(one.received, default=0) for one in samples), max))
-        self._last_of = {one.connection: one for one in samples}
+        self._flushed = list(accumulate((sample.flushed for sample in samples), max))
+        self._received = list(accumulate((max(sample.received, default=0) for sample in samples), max))
+        self._last_of = {sample.connection: sample for sample in samples}
         self._recorded_ns: dict[int, int] = {}
         self._seen: list[_Sighting] = []
         for commit in Decoder(term.wal.page).commits(term.wal.start, term.wal.end):
@@ -107,15 +107,19 @@ class TermCommits:
                 self._recorded_ns.setdefault(xid, commit.clock_ns)
             if (what := written(commit.relations)).author is not Author.OTHER:
                 self._seen.append(self._observe(commit._replace(relations=frozenset()), what))
-        own = [one for one in self._seen if one.written.author is Author.PROGRAM]
-        self._last_began_ns = max((one.began_ns for one in own), default=0)
+        own = [commit for commit in self._seen if commit.written.author is Author.PROGRAM]
+        self._last_began_ns = max((commit.began_ns for commit in own), default=0)
         bypasses = {
-            one.sample for one in own if one.is_visible and not one.has_waited and self._is_unconfirmed(one)
+            commit.sample
+            for commit in own
+            if commit.is_visible and not commit.has_waited and self._is_unconfirmed(commit)
         }
         self._always_waits = term.commit_settings <= _WAITING_SETTINGS and len(bypasses) < _BYPASSES_MIN
         self.skips_standby = term.commit_settings <= _WAITING_SETTINGS and not self._always_waits
         """Whether the program's sessions did not wait for a standby, although the server's settings ask for that."""
-        is_early = any(one.is_visible and one.commit.lsn > self._flushed[one.sample] for one in own)
+        is_early = any(
+            commit.is_visible and commit.commit.lsn > self._flushed[commit.sample] for commit in own
+        )
         self.acks_before_flush = is_early or not term.commit_settings.isdisjoint({"off", "false", "no", "0"})
         """Whether synchronous_commit was off, for the server or in the program's sessions."""
         self._cuts = [fault for fault in faults if not self._had_clients_during(fault)]
@@ -192,7 +196,7 @@ class TermCommits:
     def _is_unconfirmed(self, seen: _Sighting) -> bool:
         """Return whether a visible commit needed a standby, and none had it."""
         around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
-        return all(one.is_sync for one in around) and seen.commit.lsn > self._received[seen.sample]
+        return all(sample.is_sync for sample in around) and seen.commit.lsn > self._received[seen.sample]
 
     def _ack_of_discarded(self, seen: _Sighting) -> Ack:
         sample = self._samples[seen.sample]
@@ -217,8 +221,12 @@ class TermCommits:
             return not sample.is_sync and self._last_began_ns > replied_ns
         if self._last_began_ns > replied_ns:
             return True
-        later = next((one for one in self._samples[seen.sample :] if one.asked_ns > replied_ns), None)
-        sessions = min(one.sessions for one in self._samples[max(0, seen.sample - 3) : seen.sample + 1][:3])
+        later = next(
+            (sample for sample in self._samples[seen.sample :] if sample.asked_ns > replied_ns), None
+        )
+        sessions = min(
+            sample.sessions for sample in self._samples[max(0, seen.sample - 3) : seen.sample + 1][:3]
+        )
         return later is not None and later.connection == sample.connection and later.sessions >= sessions
 
     def _had_clients_during(self, fault: FaultRecord) -> bool:
@@ -227,5 +235,7 @@ class TermCommits:
         A new connection proves that, and so do more commits than there were connections.
         """
         start_ns, end_ns = fault.at_ns + _REPLY_NS, fault.healing_ns or NEVER
-        authors = [one.written.author for one in self._seen if start_ns < one.began_ns < end_ns]
-        return Author.PROBE in authors or len(authors) > max(1, *(one.sessions for one in self._samples))
+        authors = [commit.written.author for commit in self._seen if start_ns < commit.began_ns < end_ns]
+        return Author.PROBE in authors or len(authors) > max(
+            1, *(sample.sessions for sample in self._samples)
+        )

@@ -46,7 +46,8 @@ def search_path(settings: ProgramSettings) -> str:
         return Template(settings.env["PATH"]).safe_substitute(os.environ)
     own, directories = str(Path(sys.executable).parent), os.get_exec_path()
     first = next(
-        (at for at, one in enumerate(directories) if _SYSTEM_DIRECTORY.fullmatch(one)), len(directories)
+        (at for at, directory in enumerate(directories) if _SYSTEM_DIRECTORY.fullmatch(directory)),
+        len(directories),
     )
     return os.pathsep.join([*directories[:first], own, *directories[first:]])
 
@@ -54,11 +55,11 @@ def search_path(settings: ProgramSettings) -> str:
 def check_runnable(workload: str, settings: ProgramSettings) -> None:
     """Raise ConfigError for a program or a variable that does not exist."""
     commands = [("argv", tuple(settings.argv))]
-    commands += [(f"processes.{name}", one) for name, one in settings.processes.items()]
+    commands += [(f"processes.{name}", process) for name, process in settings.processes.items()]
     if settings.setup:  # it may build a program that is given by its path
         commands = [
             ("setup", settings.setup[0]),
-            *(one for one in commands if one[1] and "/" not in one[1][0]),
+            *(command for command in commands if command[1] and "/" not in command[1][0]),
         ]
     for key, argv in commands:
         if argv and argv[0] not in CLIENT_PROGRAMS and not shutil.which(argv[0], path=search_path(settings)):
@@ -69,7 +70,7 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
             )
     for name, value in settings.env.items():
         if unknown := [
-            one for one in Template(value).get_identifiers() if one not in (*_PROVIDED, *os.environ)
+            name for name in Template(value).get_identifiers() if name not in (*_PROVIDED, *os.environ)
         ]:
             raise ConfigError(
                 f"the variable {unknown[0]} is not set",

@@ -28,12 +28,21 @@ def with_commits(
 ) -> History:
     """Return the history with one operation for each commit. The final read lists those that survived."""
     ops, function = history.ops, commit_function(config.workload)
-    own = [one for one in measured.transactions if one.written.author is not Author.PROBE]
-    probes = (one for one in measured.transactions if one.written.author is Author.PROBE)
-    keys = {tables: key for key, tables in enumerate(dict.fromkeys(one.written.tables for one in own))}
+    own = [
+        transaction for transaction in measured.transactions if transaction.written.author is not Author.PROBE
+    ]
+    probes = (
+        transaction for transaction in measured.transactions if transaction.written.author is Author.PROBE
+    )
+    keys = {
+        tables: key
+        for key, tables in enumerate(dict.fromkeys(transaction.written.tables for transaction in own))
+    }
     kept, invoked = ~ops.f_is(function), attempts(ops, config)
     reports = bool(invoked.any()) or record.reports_in_batches
-    if invoked.any() or (not reports and sum(one.began_ns > history.start_ns for one in own) > 1):
+    if invoked.any() or (
+        not reports and sum(transaction.began_ns > history.start_ns for transaction in own) > 1
+    ):
         kept &= invoked | ~ops.f_is(config.workload)  # lines that merely start with "ok" are the last resort
     record = replace(
         record,
@@ -42,9 +51,17 @@ def with_commits(
         unrecorded=measured.unrecorded,
         skips_standby=measured.skips_standby,
         gaps=tuple(measured.gaps),
-        writable_ns=tuple(sorted(one.ended_ns for one in probes if one.survived and one.ack is Ack.YES)),
+        writable_ns=tuple(
+            sorted(
+                transaction.ended_ns
+                for transaction in probes
+                if transaction.survived and transaction.ack is Ack.YES
+            )
+        ),
     )
-    is_open = measured.gaps or measured.unrecorded or any(_error(one) == UNCERTAIN for one in own)
+    is_open = (
+        measured.gaps or measured.unrecorded or any(_error(transaction) == UNCERTAIN for transaction in own)
+    )
     if is_open and record.ids and record.ids.acked:  # the query may cover only some of the program's tables
         record = replace(
             record, unchecked=(*record.unchecked, "uncertain commits that stored_ids does not cover")
@@ -52,9 +69,10 @@ def with_commits(
     final = history.final
     if final is not None and own:
         final = replace(
-            final, values={**final.values, function: np.flatnonzero([one.survived for one in own])}
+            final,
+            values={**final.values, function: np.flatnonzero([transaction.survived for transaction in own])},
         )
-    ops = _merged(ops, kept, config, own, [keys[one.written.tables] for one in own])
+    ops = _merged(ops, kept, config, own, [keys[transaction.written.tables] for transaction in own])
     return replace(history, ops=ops, final=final, programs=(*history.programs, record))
 
 
@@ -66,21 +84,21 @@ def _error(transaction: Transaction) -> str:
 
 
 def _merged(ops: Ops, kept: Mask, config: WorkerConfig, own: list[Transaction], keys: list[int]) -> Ops:
-    function, errors = commit_function(config.workload), [_error(one) for one in own]
+    function, errors = commit_function(config.workload), [_error(transaction) for transaction in own]
     f_names = tuple(dict.fromkeys((*ops.f_names, function)))
-    node_names = tuple(dict.fromkeys((*ops.node_names, *(one.node for one in own))))
+    node_names = tuple(dict.fromkeys((*ops.node_names, *(transaction.node for transaction in own))))
     error_names = tuple(dict.fromkeys((*ops.error_names, *filter(None, errors))))
     added = {
         "process": [config.first_process + config.clients] * len(own),
         "f": [f_names.index(function)] * len(own),
         "key": keys,
         "value": range(len(own)),
-        "invoke_ns": [one.began_ns for one in own],
-        "complete_ns": [one.ended_ns for one in own],
+        "invoke_ns": [transaction.began_ns for transaction in own],
+        "complete_ns": [transaction.ended_ns for transaction in own],
         "outcome": [int(Outcome.INFO if error else Outcome.OK) for error in errors],
-        "node": [node_names.index(one.node) for one in own],
-        "timeline": [one.timeline for one in own],
-        "lsn": [one.lsn for one in own],
+        "node": [node_names.index(transaction.node) for transaction in own],
+        "timeline": [transaction.timeline for transaction in own],
+        "lsn": [transaction.lsn for transaction in own],
         "error": [error_names.index(error) if error else -1 for error in errors],
     }
     columns: dict[str, Any] = {

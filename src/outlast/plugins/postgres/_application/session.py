@@ -64,7 +64,9 @@ class ProgramSession:
         self._settings = settings
         self._log = self._host.folder / f"log/{config.name}.log"
         self._started_ns = 0
-        self._secrets = [form for one in known_secrets(self._cluster) for form in (one, quote(one, safe=""))]
+        self._secrets = [
+            form for secret in known_secrets(self._cluster) for form in (secret, quote(secret, safe=""))
+        ]
         # On an attached cluster, the WAL is out of reach and holds other applications' commits too.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
         self._watch = CommitWatch(self._cluster, config, tables, self._point_at) if is_lab else None
@@ -248,7 +250,8 @@ class ProgramSession:
         if history.final is not None:
             cluster, node = self._cluster, history.final.primary
             invariants = [
-                await sql_checks.check_invariant(cluster, node, *one) for one in settings.invariants.items()
+                await sql_checks.check_invariant(cluster, node, *invariant)
+                for invariant in settings.invariants.items()
             ]
             record = replace(record, invariants=tuple(invariants))
             if settings.stored_ids:
@@ -260,7 +263,7 @@ class ProgramSession:
 
     def _acked_ids(self, ops: Ops) -> Sequence[str]:
         if pattern := self._settings.acked_ids:
-            ids = [one for text in self._output() for one in re.findall(pattern, text, re.MULTILINE)]
+            ids = [found for text in self._output() for found in re.findall(pattern, text, re.MULTILINE)]
         else:
             ids = ops.value[attempts(ops, self._config) & ops.outcome_is(Outcome.OK)].tolist()
         return list(dict.fromkeys(map(str, ids)))

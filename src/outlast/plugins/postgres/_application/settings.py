@@ -23,8 +23,8 @@ class _Commands(Parameter):
     def _accepted(self, value: Any) -> list[Command] | None:
         is_list = isinstance(value, list | tuple) and value
         # [python, manage.py, migrate] is one command, and [make schema, make seed] are two.
-        is_many = is_list and (not all(isinstance(one, str) for one in value) or " " in value[0])
-        commands = [_command(one) for one in (value if is_many else [value])]
+        is_many = is_list and (not all(isinstance(item, str) for item in value) or " " in value[0])
+        commands = [_command(item) for item in (value if is_many else [value])]
         return commands if all(commands) else None
 
 
@@ -38,7 +38,7 @@ class _Named(Parameter):
     def _accepted(self, value: Any) -> dict[str, Any] | None:
         if not isinstance(value, Mapping) or not all(re.fullmatch(r"[^=\0]+", name) for name in value):
             return None
-        entries = {name: self._entry(one) for name, one in value.items()}
+        entries = {name: self._entry(item) for name, item in value.items()}
         return None if None in entries.values() else entries
 
     def _entry(self, value: object) -> object:
@@ -61,7 +61,7 @@ def _command(value: object) -> Command:
     if isinstance(value, str) and value.strip():
         value = ["sh", "-c", value]
     is_valid = isinstance(value, list | tuple) and all(
-        isinstance(one, str) and "\0" not in one for one in value
+        isinstance(word, str) and "\0" not in word for word in value
     )
     return tuple(value) if is_valid else ()  # type: ignore[arg-type]
 

@@ -61,11 +61,11 @@ async def check_queries(cluster: Cluster, node: str, workload: str, settings: Pr
 async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection[str]) -> IdComparison:
     """Compare the stored IDs with those that the program reported as acknowledged."""
     try:
-        stored = Counter(one for one in await _column(cluster, node, query) if one is not None)
+        stored = Counter(value for value in await _column(cluster, node, query) if value is not None)
     except (psycopg.Error, OSError) as error:
         return IdComparison(error=_reason(error))
-    missing = [one for one in acked if one not in stored]
-    repeated = [one for one, count in stored.items() if count > 1]
+    missing = [value for value in acked if value not in stored]
+    repeated = [value for value, count in stored.items() if count > 1]
     found = IdComparison(
         len(stored), duplicated=len(repeated), first_duplicated=tuple(repeated[:_EXAMPLES_MAX])
     )

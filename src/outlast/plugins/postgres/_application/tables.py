@@ -82,7 +82,7 @@ class Tables:
 
     def unknown(self, relations: frozenset[Relation]) -> set[Relation]:
         """Return those that have no name yet."""
-        return {one for one in relations if _is_created(one) and one not in self._names}
+        return {relation for relation in relations if _is_created(relation) and relation not in self._names}
 
     async def refresh(self, cluster: HasServers, node: str) -> None:
         """Read the names from a server. Raises psycopg.Error and OSError."""
@@ -107,7 +107,9 @@ class Tables:
     def written(self, relations: frozenset[Relation]) -> Written:
         """Return who wrote to these relations, and the program's tables among them."""
         names = {
-            self._names.get(one, _UNNAMED) for one in relations if one in self._names or _is_created(one)
+            self._names.get(relation, _UNNAMED)
+            for relation in relations
+            if relation in self._names or _is_created(relation)
         }
         if _PROBE_TABLE in names:
             return Written(Author.PROBE)

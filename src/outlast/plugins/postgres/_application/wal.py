@@ -129,5 +129,5 @@ class Decoder:
                     at += 4 + size * _U32.unpack_from(record, at)[0]
             (xid,) = _U32.unpack_from(record, at)
         xids = (xid, *children)
-        relations = frozenset[Relation]().union(*[self._written.pop(one, ()) for one in xids])
+        relations = frozenset[Relation]().union(*[self._written.pop(xid, ()) for xid in xids])
         return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, relations)

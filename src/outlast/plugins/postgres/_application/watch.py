@@ -163,7 +163,9 @@ class CommitWatch:
         while True:
             await asyncio.sleep(_REFRESH_S)
             if wanted := {
-                one: node for one, node in list(self._unnamed.items()) if one not in self._looked_up
+                relation: node
+                for relation, node in list(self._unnamed.items())
+                if relation not in self._looked_up
             }:
                 for node in set(wanted.values()):
                     await self._refresh(node)

@@ -41,7 +41,10 @@ class ApplicationWorkload(ProgramWorkload):
     def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
         from outlast.plugins.postgres._application.environment import check_runnable
 
-        check_runnable(self.name, self._settings(next(one for one in specs if one.name == self.name).params))
+        check_runnable(
+            self.name,
+            self._settings(next(workload for workload in specs if workload.name == self.name).params),
+        )
 
     def _program_paths(self, spec: WorkloadSpec) -> list[str]:
         settings = self._settings(spec.params)
@@ -88,12 +91,12 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast.plugins.postgres._application.tables import Tables
         from outlast.workloads import WORKLOADS
 
-        settings = self._settings(next(one for one in specs if one.name == self.name).params)
+        settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
         others = [
             table
-            for one in specs
-            if one.name != self.name
-            for table in getattr(WORKLOADS[one.name], "tables", ())
+            for workload in specs
+            if workload.name != self.name
+            for table in getattr(WORKLOADS[workload.name], "tables", ())
         ]
         tables = Tables(context.cluster.spec.database, others, () if settings.scripts else self.tables)
         return ProgramSession(context, config, settings, tables)

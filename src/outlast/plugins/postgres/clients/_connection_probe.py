@@ -144,7 +144,7 @@ class _Probe:
 
     def _begin(self) -> None:
         now = now_ns()
-        for overdue in [one for one in self._open if one.deadline_ns <= now]:
+        for overdue in [attempt for attempt in self._open if attempt.deadline_ns <= now]:
             self._fail(overdue)
         self._number = 0 if self._has_committed else self._number + 1
         factor = next(n for n in LONGER_WAITS if self._number % n == 0)
@@ -165,7 +165,11 @@ class _Probe:
     def _serve(self) -> None:
         """Wait until a socket is ready or the next attempt is due, and advance the sessions that are ready."""
         poller = select.poll()
-        sessions = {one.pgconn.socket: (attempt, one) for attempt in self._open for one in attempt.sessions}
+        sessions = {
+            session.pgconn.socket: (attempt, session)
+            for attempt in self._open
+            for session in attempt.sessions
+        }
         for fd, (_, session) in sessions.items():
             poller.register(fd, session.events)
         for fd, _ in poller.poll(max(0, self._due_ns - now_ns()) / 1e6):

@@ -63,7 +63,7 @@ async def _is_visible(host: Host, argv: Sequence[str]) -> bool:
     seen = await host.run(
         Program("stat", ["stat", "-Lc", "%d:%i", *map(str, paths)], "log/usage.log"), timeout_s=10
     )
-    return seen.stdout.split() == [f"{one.st_dev}:{one.st_ino}" for one in map(os.stat, paths)]
+    return seen.stdout.split() == [f"{status.st_dev}:{status.st_ino}" for status in map(os.stat, paths)]
 
 
 def _brought(word: str, folder: Path, place: Path, aside: Path) -> str:

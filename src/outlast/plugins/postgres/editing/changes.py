@@ -113,7 +113,7 @@ class UserFiles:
         by_editor: dict[ConfigEditor | None, list[Path]] = {None: []}  # new members come first
         for group in groups:
             by_editor.setdefault(
-                next((one for one in known if one.steps(change.only(group))), None), []
+                next((editor for editor in known if editor.steps(change.only(group))), None), []
             ).extend(group)
         for editor, paths in by_editor.items():
             own_change = change.only(paths)
@@ -283,9 +283,9 @@ def _described(change: SettingsChange) -> Iterator[str]:
             yield f"Run {len(getattr(change.after, str(path[0])))} {_MEMBERS[str(path[0])]}."
         elif path == ("services",):
             new = [
-                one.kind
-                for one in change.after.services
-                if one.name not in {s.name for s in change.before.services}
+                service.kind
+                for service in change.after.services
+                if service.name not in {s.name for s in change.before.services}
             ]
             yield f"Add {', '.join(new)} to the cluster." if new else _as_options(change.only([path]))
         elif path[0] == "nodes":

@@ -25,14 +25,16 @@ _DECISIVE_FACTS: Final = {
 def differences_of(draft: Draft, facts: Sequence[ImportedFact], anywhere: At) -> tuple[LabDifference, ...]:
     """Return the differences, the decisive ones first. A harmless one that several files repeat comes once."""
     unique: dict[object, LabDifference] = {}
-    for one in (
+    for difference in (
         *draft.differences,
         *_unmanaged_directories(draft),
         *_unknown(facts, anywhere),
         *_noted(draft, anywhere),
     ):
-        unique.setdefault(one if one.decisive else (one.yours, one.lab), one)
-    return tuple(sorted(_folded(list(unique.values())), key=lambda one: not one.decisive))
+        unique.setdefault(
+            difference if difference.decisive else (difference.yours, difference.lab), difference
+        )
+    return tuple(sorted(_folded(list(unique.values())), key=lambda difference: not difference.decisive))
 
 
 def _unmanaged_directories(draft: Draft) -> Iterator[LabDifference]:
@@ -59,7 +61,9 @@ def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDiffere
 def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
     """Yield the warnings, and the notes on other lines. Values are not quoted, because any may hold a secret."""
     warnings = [
-        (one.at or anywhere, one.text, True, one.replaces) for one in draft.warnings if not one.harmless
+        (warning.at or anywhere, warning.text, True, warning.replaces)
+        for warning in draft.warnings
+        if not warning.harmless
     ]
     warned = {at for at, *_ in warnings if at.line}
     notes = [
@@ -75,12 +79,15 @@ def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
 
 
 def _folded(differences: Sequence[LabDifference]) -> Iterator[LabDifference]:
-    totals = Counter((one.file, one.lab, one.decisive) for one in differences)
+    totals = Counter((difference.file, difference.lab, difference.decisive) for difference in differences)
     seen: Counter[tuple[str, str, bool]] = Counter()
-    for one in differences:
-        kind = one.file, one.lab, one.decisive
+    for difference in differences:
+        kind = difference.file, difference.lab, difference.decisive
         seen[kind] += 1
         if seen[kind] == _ALIKE_MAX < totals[kind]:
-            yield replace(one, yours=f"{one.yours} and {plural(totals[kind] - _ALIKE_MAX, 'more setting')}")
+            yield replace(
+                difference,
+                yours=f"{difference.yours} and {plural(totals[kind] - _ALIKE_MAX, 'more setting')}",
+            )
         elif seen[kind] <= _ALIKE_MAX:
-            yield one
+            yield difference

@@ -25,10 +25,10 @@ def machine_of(host: str) -> str:
     return host if is_address(host) or ":" in host else host.partition(".")[0].lower()
 
 
-def in_other_domains(one: str, other: str) -> bool:
+def in_other_domains(name: str, other: str) -> bool:
     """Return whether two host names both have a domain, and not the same one."""
-    short, long = sorted((f"{host.lower().rstrip('.')}." for host in (one, other)), key=len)
-    return machine_of(one) != "localhost" and not long.startswith(short)
+    short, long = sorted((f"{host.lower().rstrip('.')}." for host in (name, other)), key=len)
+    return machine_of(name) != "localhost" and not long.startswith(short)
 
 
 def nodes_on(draft: Draft, host: str) -> list[DraftNode]:

@@ -207,7 +207,7 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
     writable = [group for group in groups if any(backend.role == WRITE for backend in group)]
     if len(writable) < 2:  # a fixed list of standbys shares no server with its primary's backend
         return list(backends)
-    named = {next(one.name for one in group if one.role == WRITE): group for group in writable}
+    named = {next(backend.name for backend in group if backend.role == WRITE): group for group in writable}
     hosts = {host for node in draft.nodes for host in node.hosts}
     known = [
         name
@@ -224,9 +224,9 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
         known = [name for name in known if any(_places(backend) & places for backend in named[name])]
     if len(known) == 1 and draft.options.cluster not in named:
         name = known[0]
-    elif all(len({server.host for one in group for server in one.servers}) == 1 for group in groups) and all(
-        _is_known(group, hosts) for group in groups
-    ):
+    elif all(
+        len({server.host for backend in group for server in backend.servers}) == 1 for group in groups
+    ) and all(_is_known(group, hosts) for group in groups):
         return list(backends)  # a port for each node of the cluster that the other files describe
     else:
         name = draft.select({name: group[0].at for name, group in named.items()})
@@ -271,7 +271,7 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     if (
         first.role == READ
         and first.path is None
-        and len(draft.nodes) == len({id(one) for one in nodes.values()})
+        and len(draft.nodes) == len({id(node) for node in nodes.values()})
     ):
         _add_primary(draft, first, list(nodes))
     if pooled := [server for server in first.servers if server.is_pooler]:
@@ -441,7 +441,7 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
                 draft.differ(
                     server.at, f"{option} is set only for other servers", "the lab sets it for all servers"
                 )
-    for backend, server in ((one, listed) for one in backends for listed in one.servers):
+    for backend, server in ((owner, listed) for owner in backends for listed in owner.servers):
         for option, (text, at) in server.options.items():
             if option not in (*_SERVER_OPTIONS, "check", "port", "addr"):
                 draft.leave_out(

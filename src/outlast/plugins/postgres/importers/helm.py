@@ -75,11 +75,11 @@ class ChartImporter:
         found = [*self._releases(source)] or [Release("", source.yaml())]
         by_name = {
             release.name
-            if [one.name for one in found].count(release.name) == 1
+            if [chart.name for chart in found].count(release.name) == 1
             else f"{release.name}#{n}": release
             for n, release in enumerate(found, start=1)
         }
-        places = {name: At(source.file, one.values.place(()).line, "") for name, one in by_name.items()}
+        places = {name: At(source.file, chart.values.place(()).line, "") for name, chart in by_name.items()}
         release = by_name[draft.select(places)]
         walk = Walk(self.prepare(Resource(release.values, source.file), draft), draft, source.file)
         name = cluster_name(walk.text("fullnameOverride")) or cluster_name(release.name)

@@ -26,10 +26,10 @@ def listed_nodes(draft: Draft, lists: Sequence[Sequence[ListedServer]]) -> dict[
     """
     servers = [server for listed in lists for server in listed]
     shared = {
-        one.host
+        server.host
         for listed in lists
-        for one in listed
-        if any(other.host == one.host and other.port != one.port for other in listed)
+        for server in listed
+        if any(other.host == server.host and other.port != server.port for other in listed)
     }
 
     def place(server: ListedServer) -> str:

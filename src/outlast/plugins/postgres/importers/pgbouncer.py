@@ -104,10 +104,10 @@ def _compare_target(draft: Draft, database: Assignment | None, at: At) -> None:
     options = options_of(database.value)
     host, port = _server(database)
     is_write_port = port in (str(number) for number, purpose in draft.binds.items() if not purpose)
-    is_write_port &= all(may_reach(one, draft.proxy_hosts) for one in words_of(host))
+    is_write_port &= all(may_reach(word, draft.proxy_hosts) for word in words_of(host))
     is_local = host.startswith("/") or machine_of(host) == "localhost"
     if not is_write_port or (
-        port == "5432" if is_local else any(nodes_on(draft, one) for one in words_of(host))
+        port == "5432" if is_local else any(nodes_on(draft, word) for word in words_of(host))
     ):
         draft.differ(
             database.at, f"PgBouncer connects to {shown(host)}, port {shown(port)}", lab, replaces="routing"

@@ -75,7 +75,7 @@ def best(primary: Survey, losses: Sequence[ExpectedLoss]) -> ExpectedLoss:
         why = "this user cannot see the standbys' WAL positions; grant it the pg_monitor role"
     else:
         why = "no standby is connected, so losing the primary would require a restore from backup"
-        why += "".join(f"; {one.name} is {CONSUMERS[one.kind]}" for one in primary.consumers)
+        why += "".join(f"; {consumer.name} is {CONSUMERS[consumer.kind]}" for consumer in primary.consumers)
     return ExpectedLoss(None, None, None, False, why)
 
 
@@ -110,7 +110,7 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
     if standby.sync not in WAITED_FOR:
         return False, f"commits wait for another standby, not this one (sync_state: {standby.sync})"
     # An archiver cannot be promoted, but its confirmation counts towards the quorum like any other.
-    voters = sum(one.sync == "quorum" for one in (*primary.standbys, *primary.consumers))
+    voters = sum(sender.sync == "quorum" for sender in (*primary.standbys, *primary.consumers))
     if standby.sync == "quorum" and voters > standbys_required(names):
         return (
             False,

@@ -192,9 +192,9 @@ def _told_of(
     if not _may_stream(facts):
         return None
     others = [
-        (one.host, one.survey)
-        for one in seen
-        if one is not sighting and one.survey and _may_stream(one.survey)
+        (server.host, server.survey)
+        for server in seen
+        if server is not sighting and server.survey and _may_stream(server.survey)
     ]
     has_own_name = all(other.calls_itself != facts.calls_itself for _host, other in others)
     has_own_address = all(host != sighting.host for host, _other in others)
@@ -234,9 +234,9 @@ def _standby_state(
     if primary is not None:
         held = max(facts.received, facts.view.lsn)
         behind = primary.received - held if held else 0
-        surveys = [one.survey for one in seen if one.survey]
+        surveys = [server.survey for server in seen if server.survey]
         # A WAL receiver that is hung or partitioned outlives its WAL sender.
-        lacks_sender = sum(len(one.standbys) for one in surveys) < sum(map(_has_receiver, surveys))
+        lacks_sender = sum(len(survey.standbys) for survey in surveys) < sum(map(_has_receiver, surveys))
         # A detached standby may still feed cascading standbys, so a missing sender alone proves nothing.
         if REPLICATION not in primary.refused and lacks_sender and (behind > 0 or not primary.standbys):
             return "not confirmed by the primary"
@@ -330,8 +330,8 @@ def _remarks(
         if facts.refused:
             remarks.append(f"{sighting.place} {missing_figures(facts.refused)}")
         remarks += [
-            f"{sighting.place}: {one.name} is {CONSUMERS[one.kind]}, and cannot be promoted"
-            for one in facts.consumers
+            f"{sighting.place}: {consumer.name} is {CONSUMERS[consumer.kind]}, and cannot be promoted"
+            for consumer in facts.consumers
         ]
         for slot in facts.slots:
             if slot.wal_status in ("unreserved", "lost"):
@@ -371,7 +371,7 @@ def _of_settings(facts: Survey) -> list[str]:
     names = setting("synchronous_standby_names")
     if names and not facts.view.in_recovery and facts.sees_all and REPLICATION not in facts.refused:
         senders = (*facts.standbys, *facts.consumers)
-        waited_for = [one.name for one in senders if one.sync in WAITED_FOR]
+        waited_for = [sender.name for sender in senders if sender.sync in WAITED_FOR]
         if not waited_for:
             remarks.append(
                 f"writes are blocked: no connected standby matches synchronous_standby_names ({names})"

@@ -96,7 +96,7 @@ class PgbenchWorkload(ApplicationWorkload):
 
     def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
         ApplicationWorkload._check_program(self, specs)
-        given = {one.name: one.params for one in specs}
+        given = {workload.name: workload.params for workload in specs}
         if _scripts(self._settings(given[self.name])) and "command" in given:
             raise ConfigError(
                 "cannot be combined with the command workload, because their commits cannot be told apart",

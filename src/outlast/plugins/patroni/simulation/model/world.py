@@ -92,7 +92,9 @@ class World(Surroundings):
             for name, server in self.servers.items()
             if server.is_primary and server.accepts and name not in self.network.unplugged
         ]
-        return max(primaries, key=lambda one: (one.name == self._leader, one.branch.timeline), default=None)
+        return max(
+            primaries, key=lambda server: (server.name == self._leader, server.branch.timeline), default=None
+        )
 
     def _key_changed(self, event: Message) -> None:
         key, value = event["kv"]["key"], event["kv"].get("value")
