@@ -15,8 +15,10 @@ from outlast.plugins._deployment.facts.checks import problems_of
 from outlast.plugins._deployment.facts.model import load_facts
 from outlast.plugins._deployment.facts.pooler_users import is_stale
 from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.reader import read_stack
+from outlast.plugins._stack.observed import with_watchdog_warning
+from outlast.plugins._stack.reader import read_stack, stack_of
 from outlast.plugins._stack.section import facts_of
+from outlast.systems.assessment import Remedy
 
 SOUND = Path(__file__).parents[2] / "support/facts-v1.json"
 """Three hosts with a required watchdog and strict synchronous replication. db1 is the primary."""
@@ -360,3 +362,9 @@ def test_a_port_that_only_one_holder_of_the_virtual_address_blocks_is_a_warning(
     uneven = found(*shared, attempts("db1", db2="timed out", db3="open"), attempts("db3", db2="timed out"))
     even = found(*shared, attempts("db1", db2="timed out", db3="timed out"), attempts("db3", db2="timed out"))
     assert set(uneven) - set(even) == {"warning entry-port-blocked db2"}
+
+
+def test_a_fix_that_requires_a_watchdog_names_the_hosts_that_lack_one(collected):
+    stack = stack_of(load_cluster(collected(("db2", "watchdog", "problem", "it does not exist"))))
+    assert "watchdog on db2 yet" in with_watchdog_warning(Remedy({"watchdog": True}, "A reset."), stack).cost
+    assert with_watchdog_warning(Remedy({"sync": "on"}, "A wait."), stack).cost == "A wait."

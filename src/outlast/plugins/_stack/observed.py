@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from outlast.history._review import ReviewItem
+from outlast.history.wording import joined
 from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact, unobserved_line
 from outlast.plugins._deployment.hosts import HostFile, Stack
+from outlast.systems.assessment import Remedy
 
 if TYPE_CHECKING:
     from outlast.plugins._deployment.facts.problem import FactProblem
@@ -57,6 +59,19 @@ def note_errors(stack: Stack) -> None:
         stack.differ(
             str(Path(stack.origin, FACTS_FILE)), problem.text("summary"), "a lab may not show its effect"
         )
+
+
+def with_watchdog_warning(remedy: Remedy, stack: Stack) -> Remedy:
+    """Return a remedy whose cost names the hosts that lack the watchdog which it requires."""
+    hosts = stack.observed.hosts if stack.observed and remedy.settings.get("watchdog") else ()
+    lacking = [host.name for host in hosts if host.watchdog and host.watchdog.problem]
+    if not lacking:
+        return remedy
+    warning = (
+        f"Patroni cannot use a watchdog on {joined(lacking)} yet, so do not apply the diff before the step that "
+        "provides the device."
+    )
+    return replace(remedy, cost=f"{remedy.cost} {warning}")
 
 
 def withhold_programs(stack: Stack) -> None:

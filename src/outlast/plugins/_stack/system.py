@@ -33,6 +33,7 @@ from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
 from outlast.plugins._stack.known_stacks import _adapter, packed
 from outlast.plugins._stack.layout import layout_of
+from outlast.plugins._stack.observed import with_watchdog_warning
 from outlast.plugins._stack.passwords import fill_passwords
 from outlast.plugins._stack.patroni_files import require_debian_tools
 from outlast.plugins._stack.reader import known_stack, stack_of
@@ -228,8 +229,8 @@ class AsWrittenSystem(System[StackCluster]):
         if _role_skips_standbys(spec, symptom):
             return []
         proved = [_correction(rule) for rule in _CORRECTION_COSTS if rule in symptom.causes]
-        remedies = remedies_on_any_node(spec, symptom)
-        return (*proved, *(remedy for remedy in remedies if is_usable(remedy, stack)))
+        usable = (remedy for remedy in remedies_on_any_node(spec, symptom) if is_usable(remedy, stack))
+        return (*proved, *(with_watchdog_warning(remedy, stack) for remedy in usable))
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return the manager's advice, unless the run has found a cause, which comes with its own."""
