@@ -1,7 +1,6 @@
 """A fault that Outlast simulates over SSH has the effect of the real one."""
 
 import re
-from contextlib import ExitStack
 from dataclasses import replace
 
 import pytest
@@ -81,11 +80,7 @@ def test_a_promoted_node_that_is_read_only_gets_no_shorter_timeouts(production_o
     staging.attach("faults=all")
     alter = "runuser -u postgres -- psql -c 'alter system {}' -c 'select pg_reload_conf()'"
     setting = "default_transaction_read_only"
-    with ExitStack() as changes:
-        for host in STANDBYS:
-            changes.enter_context(
-                staging.changed(host, alter.format(f"set {setting} = on"), alter.format(f"reset {setting}"))
-            )
+    with staging.changed(STANDBYS[0], alter.format(f"set {setting} = on"), alter.format(f"reset {setting}")):
         assessment = staging.run(*ASSESS, "--only", "postgres-kill").json
     assert (assessment["verdict"], assessment["recommendation"]) == ("fail", None)
     assert [finding["remedy"] for finding in assessment["findings"]] == [None]
