@@ -2,6 +2,7 @@
 
 import signal
 import time
+from contextlib import ExitStack
 from datetime import datetime
 from itertools import pairwise
 
@@ -16,6 +17,17 @@ from judge.workload import running_workload
 ASSESS = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
 TOLERANCE_S = 5
 WHOLE_LIST_S = 1800
+BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
+NEED_RUN_DIRECTORY = """
+mkdir -p /run/by-hand /etc/systemd/system/pgbouncer.service.d
+printf '[Service]\\nWorkingDirectory=/run/by-hand\\n' > /etc/systemd/system/pgbouncer.service.d/by-hand.conf
+systemctl daemon-reload
+"""
+FORGET_RUN_DIRECTORY = """
+rm -r /etc/systemd/system/pgbouncer.service.d
+systemctl daemon-reload
+systemctl restart pgbouncer
+"""
 
 pytestmark = [pytest.mark.xdist_group("in-place"), pytest.mark.timeout(3000)]
 
@@ -134,3 +146,19 @@ def test_after_a_change_each_failure_is_shown_before_and_after(staging):
     assert second["compared_with"] == first["store"]
     assert first["tested"][0] in second["tested_before"]
     assert second["tested"][0]["fails_with"] == []
+
+
+def test_the_reboots_end_at_a_host_whose_pooler_does_not_come_back(staging):
+    staging.attach("faults=all")
+    boot_ids = {host: staging.site.run(host, BOOT_ID) for host in HOSTS}
+    with ExitStack() as changes:
+        for host in HOSTS:
+            changes.enter_context(staging.changed(host, NEED_RUN_DIRECTORY, FORGET_RUN_DIRECTORY))
+        assessment = staging.run(*ASSESS, "--only", "rolling-reboot", timeout_s=900).json
+        doctor = staging.run("doctor", "--lab", NAME)
+        assert staging.cluster.write_problem() == ""
+    (rebooted,) = (host for host in HOSTS if staging.site.run(host, BOOT_ID) != boot_ids[host])
+    assert assessment["verdict"] == "fail"
+    assert f"pgbouncer.service failed on {rebooted} after the reboot" in assessment["findings"][0]["cause"]
+    assert doctor.code == 1
+    assert f"pgbouncer is not running on {rebooted}" in str(doctor.json)

@@ -25,7 +25,7 @@ class Verdict(StrEnum):
     """The run proves nothing, for example because a fault had no effect or no write was acknowledged."""
 
 
-_Obstacle = Literal["overload", "no-final-read"]
+_Obstacle = Literal["overload", "no-final-read", "steps-left-out"]
 
 _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
 

@@ -55,7 +55,7 @@ class FaultEffects:
                 return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
         if count < self.planned:
             summary = f"only {count} of {self.planned} planned faults were injected before the run ended"
-            return Finding(self.name, Verdict.INVALID, summary)
+            return Finding(self.name, Verdict.INVALID, summary, obstacle="steps-left-out")
         if unseen:
             summary = f"Outlast could not confirm that {len(unseen)} of {plural(count, 'fault')} took effect"
             return Finding(self.name, Verdict.UNKNOWN, summary, evidence=evidence)

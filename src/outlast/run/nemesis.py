@@ -23,7 +23,7 @@ from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.registry import system
+from outlast.systems.registry import is_external, system
 from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import unscaled
 from outlast.units import NS_PER_S
@@ -39,6 +39,7 @@ Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 _ROUND_S: Final = 0.3
 """The time from the manager's probe of its server until it has renewed its leader key."""
 _HEALTH_POLL_S: Final = 1.0
+_EXTERNAL_RECOVERY_S: Final = 120.0
 
 
 class Nemesis(Injections):
@@ -78,6 +79,7 @@ class Nemesis(Injections):
         """Is awaited before a held fault is healed. It returns whether the clients work again."""
         self._to_hold: list[OpenInjection] = []
         self._held_ns = 0  # for how long the latest fault was held
+        self._is_halted = False  # the user's own cluster has not recovered, so it gets no further step
 
     async def run(
         self,
@@ -143,6 +145,8 @@ class Nemesis(Injections):
             return
         if step.sequential:
             delay_ns = await self._delays[place]
+            if self._is_halted:
+                return
             planned, end_ns = planned + delay_ns, end_ns + delay_ns
         await asyncio.sleep(seconds_until(planned - AIM_NS))
         self._overdue.add(place)
@@ -213,7 +217,12 @@ class Nemesis(Injections):
         await asyncio.sleep(seconds_until(aimed_ns))
         if place:
             await asyncio.wait(self._tasks[:place])
-            await _healthy_again(self._cluster)
+            if not self._is_halted and (trouble := await _wait_until_healthy(self._cluster)):
+                self._is_halted = is_external(self._cluster.spec)
+                if self._is_halted:
+                    self._say(f"leaving out the remaining steps: {trouble}")
+            if self._is_halted:
+                return now_ns() - aimed_ns
             if resumed:
                 await resumed()
         if step.worst_timing:
@@ -282,10 +291,10 @@ class _RecordsSyncLate(Protocol):
     sync_record_delay_s: float
 
 
-async def _healthy_again(cluster: Cluster) -> None:
+async def _wait_until_healthy(cluster: Cluster) -> str:
     """Wait until the cluster is healthy and, with synchronous replication, has a synchronous standby.
 
-    The wait lasts at most as long as a failover may take. After that, the next step proceeds anyway.
+    Return "", or what is still wrong after the time that a failover may take. The user's own cluster gets longer.
     """
 
     async def unhealthy() -> str:
@@ -296,10 +305,14 @@ async def _healthy_again(cluster: Cluster) -> None:
         )
         return view.missing or "no standby is synchronous" * (not is_protected)
 
-    with contextlib.suppress(ClusterError):
-        await wait_for(unhealthy, unscaled(cluster.model.outage_s), "a healthy cluster")
+    timeout_s = max(cluster.model.outage_s, _EXTERNAL_RECOVERY_S if is_external(cluster.spec) else 0)
+    try:
+        await wait_for(unhealthy, unscaled(timeout_s), "a healthy cluster")
+    except ClusterError as error:
+        return error.message
     if isinstance(cluster, _RecordsSyncLate) and cluster.spec.sync != "off":
         await asyncio.sleep(cluster.sync_record_delay_s)
+    return ""
 
 
 async def _worst_moment(

@@ -22,6 +22,7 @@ recorded:
     - "pg-node-2 is promoted"
     - "pg-node-2, a standby, is detached: nothing to promote"
   fault:
+    - "process_kill process=haproxy"
     - "archive_silent"
     - "host_frozen"
     - "host_power_off"
@@ -36,6 +37,7 @@ recorded:
     - "service_stop process=haproxy"
     - "switchover ending=completed"
   finding:
+    - "db2 has not started pgbouncer.service since it booted"
     - "2565 of 21192 acknowledged writes are lost, acked 5.060 to 9.628 s in; cause: async (2565)"
     - "45.1 s of downtime after process_pause on db1"
     - "elm served 24 stale reads, up to 24.9 s old; overload does not explain this: it accounts for at most 10.0 s of the 19.9 s over the limit"
@@ -54,6 +56,8 @@ recorded:
     - "pg-node-2 leads from now on (term 2)"
     - "seen in 2 looks: pg-node-1 takes no writes"
   patroni:
+    - "INFO: pre_promote script `/usr/local/bin/fence.sh` exited with 0"
+    - "INFO: updated leader lock during promote"
     - "ERROR: Exception when working with leader"
     - "psycopg2.OperationalError: connection to server at \"10.40.0.12\", port 5432 failed: FATAL:  pg_hba.conf rejects connection for host \"10.40.0.11\", user \"postgres\", database \"postgres\", no encryption"
     - "ERROR: Crash recovery finished with code=1"
@@ -160,6 +164,7 @@ recorded:
   repmgr:
     - "NOTICE: NODE REJOIN successful"
   repmgrd:
+    - "[INFO] switching to primary monitoring mode"
     - "[ERROR] unable to determine if server is in recovery"
     - "[INFO] \"child_nodes_disconnect_command\" is:"
     - "[INFO] WAL receiver PID on node 3 is 4379"
@@ -177,6 +182,7 @@ recorded:
     - "[WARNING] unable to ping \"host=db1 user=repmgr dbname=repmgr connect_timeout=2\""
     - "[WARNING] unable to reconnect to node 1 after 4 attempts"
   systemd:
+    - "pgbouncer.service is failed"
     - "consul.service is inactive"
     - "postgresql.service is active"
     - "ssh.service is inactive"

@@ -172,6 +172,7 @@ def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
         "second-half": ((start_ns + end_ns) // 2, end_ns + TRAIL_NS),
         "end": (end_ns - LEAD_NS, end_ns + TRAIL_NS),
         "until-end": (0, end_ns + TRAIL_NS),
+        "promotion": (symptom.serving_ns - 2 * LEAD_NS, symptom.serving_ns + TRAIL_NS),
         "serving": (max(start_ns, symptom.serving_ns), end_ns + TRAIL_NS),
         "latest": (0, end_ns + TRAIL_NS),
     }[at]

@@ -55,8 +55,9 @@ class LinePattern:
             same time. ``entry`` is the host of the clients' entry point, if there is only one.
         at: When the line must appear: ``during`` the finding's period, at its ``start``, in its
             ``first-quarter``, in its ``second-half``, at its ``end``, at any time up to its end
-            (``until-end``), or once a primary was ``serving`` again. ``latest`` is for lines that log a change of
-            state: only the last one before the period's end counts, even if it precedes the workload.
+            (``until-end``), in the seconds before a ``promotion``, or once a primary was ``serving`` again.
+            ``latest`` is for lines that log a change of state: only the last one before the period's end counts,
+            even if it precedes the workload.
         lasting: Whether the line must repeat, or the fault must last, for at least a quarter of the period.
         timer: Whether the time for which the line repeats, or the fault lasts, counts as the rule's
             ``timer``.
@@ -68,7 +69,15 @@ class LinePattern:
     match: re.Pattern[str]
     node: Literal["subject", "other", "all-standbys", "monitor", "dcs", "proxy", "entry", "any"] = "any"
     at: Literal[
-        "during", "start", "first-quarter", "second-half", "end", "until-end", "serving", "latest"
+        "during",
+        "start",
+        "first-quarter",
+        "second-half",
+        "end",
+        "until-end",
+        "promotion",
+        "serving",
+        "latest",
     ] = "during"
     lasting: bool = False
     timer: bool = False

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from typing import Final
+
 from outlast.experiments.assess.cases import Confirmed, Settings
-from outlast.history.assessment import FindingKind
+from outlast.history.assessment import AssessedFinding, FindingKind
 from outlast.history.wording import joined
 from outlast.systems.registry import system
+
+NO_KNOWN_SETTING: Final = "No known setting prevents this."
 
 
 class ReportAdvice:
@@ -40,6 +45,13 @@ class ReportAdvice:
         if is_slow and finding.worst.outage_ended and finding.case.objectives.rto_s:
             return f"{dispute} This failure needs an RTO above {finding.size(finding.worst):.0f} s.".lstrip()
         return dispute
+
+
+def despite_review_errors(finding: AssessedFinding) -> AssessedFinding:
+    """Return a finding that does not look hopeless while the review has an error, which may be its cause."""
+    if finding.no_remedy != NO_KNOWN_SETTING:
+        return finding
+    return replace(finding, no_remedy="Correct the errors that the review found, and assess again.")
 
 
 def _is_same_setting(key: str, other: str) -> bool:

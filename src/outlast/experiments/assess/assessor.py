@@ -25,6 +25,7 @@ from outlast.config.document import read_document
 from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
+from outlast.experiments.assess._advice import despite_review_errors
 from outlast.experiments.assess._fix import cannot_start, failing, listed, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess._patch_writer import CORRECTIONS, PatchWriter
@@ -547,7 +548,7 @@ class Assessor:
         verdict = result.verdict_of(cases, is_partial=is_cut_short or self._lacks_failure or differs)
         if self._has_errors:
             verdict = "fail"
-        fixed = self._fixed
+        fixed, findings = self._fixed, result.findings_of(cases, request.seed)
         recommendation = self._recommendation(fixed)
         assessment = Assessment(
             verdict="unknown" if verdict == "pass" and left_out else verdict,
@@ -559,7 +560,7 @@ class Assessor:
             replay=request.replay,
             simulated=self._proposals.effort,
             simulated_with_fix=self._proposals.with_fix,
-            findings=result.findings_of(cases, request.seed),
+            findings=tuple(map(despite_review_errors, findings)) if self._has_errors else findings,
             objectives=request.objectives,
             tested=result.tested_of(cases),
             not_tested=(

@@ -128,6 +128,9 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     ]
     undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]
     spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
+    if any(check["name"] == "recovery" and check["verdict"] == "fail" for check in checks):
+        # The steps that did run have shown a failure, and the rest were left out because of it.
+        spoiled = [check for check in spoiled if check.get("obstacle") != "steps-left-out"]
     only_differs = len(checks) < len(report["checks"]) and not undecided
     is_valid = (
         (report["verdict"] in ("pass", "fail") or only_differs) and not spoiled and report["acked_writes"] > 0

@@ -7,7 +7,7 @@ from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
-from outlast.experiments.assess._advice import ReportAdvice
+from outlast.experiments.assess._advice import NO_KNOWN_SETTING, ReportAdvice
 from outlast.experiments.assess._fix import FixRound, cannot_start, failing, listed, rounds_of
 from outlast.experiments.assess.cases import (
     SEVERITY,
@@ -156,9 +156,7 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
         for remedy in ([fix.change] if fix and is_in_fix else finding.candidates())
         if (attempt := finding.attempt(remedy.settings)).proof is Proof.FAILED
     ]
-    return (
-        " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or "No known setting prevents this."
-    )
+    return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or NO_KNOWN_SETTING
 
 
 def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:

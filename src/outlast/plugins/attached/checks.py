@@ -10,6 +10,7 @@ import psycopg
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import HostError
+from outlast.plugins.attached._client_path import route_trouble, unit_trouble
 from outlast.plugins.attached._failover_checks import examine_failover
 from outlast.plugins.attached._host_facts import observe_nodes
 from outlast.plugins.attached.cluster import AttachedServers
@@ -46,11 +47,25 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         *_replication(found, mine, refused),
         _sync(cluster.sync),
         await _leader(cluster, found),
+        *await _client_path(cluster),
         _failover(found, mine, refused),
         # Unreachable servers have a check of their own, above.
         *_remarks(describe(found.asked, [server for server in seen if server.survey], None).remarks),
         *await _machines_and_failover(cluster),
     ]
+
+
+async def _client_path(cluster: AttachedServers) -> list[Diagnosis]:
+    """Check the entry point and the services of a cluster that was attached by its hosts."""
+    attached, found = cluster.attached, []
+    if attached.hosts and attached.clients and not attached.client_machines:
+        trouble = await route_trouble(cluster)
+        state = CheckState.BAD if trouble else CheckState.OK
+        found.append(Diagnosis("clients", state, trouble or "their entry point reaches the primary"))
+    if trouble := await unit_trouble(attached):
+        hint = "read the unit's log with journalctl -u; if you have retired it, attach the hosts again"
+        found.append(Diagnosis("services", CheckState.BAD, trouble, hint))
+    return found
 
 
 async def _machines_and_failover(cluster: AttachedServers) -> list[Diagnosis]:

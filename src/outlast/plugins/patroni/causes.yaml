@@ -707,6 +707,18 @@ rules:
     timer: patroni.loop_wait
     unless: *host-was-down
 
+  # Patroni logs only the end of the script. Meanwhile it renews the leader key in every cycle.
+  - id: slow-pre-promote
+    explains: [outage]
+    facts: [new-primary]
+    cause: '{host} held the leader key, but waited for its pre_promote script {script}; {outcome}.'
+    when:
+      - {log: patroni, node: other, at: promotion, match: 'pre_promote script `(?P<script>[^` ]+)[^`]*` exited with 0'}
+      - {log: patroni, node: other, lasting: true, timer: true, match: 'updated leader lock during promote'}
+    remedy:
+      - text: Find out what the script waits for, and give that step a timeout.
+        risk: If the script fences the old primary, it must fail when that step times out.
+
   - id: leader-key-ttl
     explains: [outage]
     facts: [new-primary]

@@ -60,6 +60,13 @@ standbys:
     reason: its promote_command failed
     when:
       - {log: repmgrd, node: subject, match: 'promote command (failed|exited with error)'}
+  - id: promotion-skipped
+    reason: its promote_command reported success without promoting it
+    remedy: Correct promote_command on {node}, and restart repmgrd.
+    risk: Without fencing, an automatic failover can cause a split brain.
+    when:
+      - {log: repmgrd, node: subject, match: 'will now promote itself|this node is promotion candidate, promoting'}
+      - {log: repmgrd, node: subject, match: 'switching to primary monitoring mode'}
   - id: another-chosen
     reason: it waited for {other}, which had won the election
     when:

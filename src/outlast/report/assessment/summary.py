@@ -183,7 +183,7 @@ def unverified_advice(assessment: Assessment) -> str:
     """Return what to do with a change that is not verified."""
     if assessment.in_place:
         return (
-            "Follow the steps in the full report, and run the same command again. It then shows each failure before "
+            "Follow the steps that outlast report prints, and assess again. The report then shows each failure before "
             "and after."
         )
     if _fix_passed_selection(assessment):

@@ -27,6 +27,7 @@ from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_pr
 from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
 from outlast.plugins.attached._assess.reading import RunningDeployment, on_hosts, read_deployment
 from outlast.plugins.attached._assess.repair import repmgr_services
+from outlast.plugins.attached._client_path import unit_trouble
 from outlast.plugins.attached._other_writers import refuse_other_writers
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import reserved
@@ -40,7 +41,7 @@ _SAFE: Final = (
 )
 """A hook for any other fault does not add that to the list."""
 _KEY_RULE: Final = "patroni-overwrites-leader-key"
-_FIRST_CHECK_S: Final = 10.0
+_BRIEF_CHECK_S: Final = 10.0
 _NO_REJOIN: Final = (
     "Unless your own scripts rejoin a replaced primary, the assessment stops after each failover. It then prints "
     "how to repair the cluster, and --resume goes on."
@@ -61,9 +62,11 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
     async with reserved(cluster, for_sessions=True):
         if not request.dry_run:
             try:
-                await _usable_primary(cluster, request, _FIRST_CHECK_S, {})
+                await _usable_primary(cluster, request, _BRIEF_CHECK_S, {})
             except PlaceUnusableError as error:  # nothing has started, so this is a refusal
                 raise UnavailableError(error.message, hint=error.hint) from error
+        elif trouble := await unit_trouble(cluster.attached):
+            request.progress(f"the list has no failures of a service that is down: {trouble}")
         deployment = await read_deployment(cluster.attached, request)
         if resumed and resumed.digest != deployment.digest:
             raise ConfigError(
@@ -125,6 +128,7 @@ class InPlace(AttachedPlace):
         self._unread = deployment.unread
         self._done = dict(done)
         self._before = before
+        self._health_timeout_s = HEALTH_TIMEOUT_S  # shorter after a run that has itself waited in vain
         self._repmgr = repmgr_services(self.subject.spec, self.names)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
@@ -196,15 +200,20 @@ class InPlace(AttachedPlace):
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Return the result that a resumed assessment has, or else run the drill."""
-        return self._done.pop(run.drill.name, None) or await super().run(run)
+        if end := self._done.pop(run.drill.name, None):
+            return end
+        end = await super().run(run)
+        has_waited = any(check["name"] == "recovery" for check in end.document.get("checks", ()))
+        self._health_timeout_s = _BRIEF_CHECK_S if has_waited else HEALTH_TIMEOUT_S
+        return end
 
     async def usable_primary(self) -> str:
         """Also require that no other client writes."""
-        return await _usable_primary(self.cluster(), self.request, HEALTH_TIMEOUT_S, self._repmgr)
+        return await _usable_primary(self.cluster(), self.request, self._health_timeout_s, self._repmgr)
 
     async def leave(self) -> None:
         """Require that the cluster is as healthy as it was found."""
-        await healthy_primary(self.cluster(), self.request.progress, repmgr=self._repmgr)
+        await healthy_primary(self.cluster(), self.request.progress, self._health_timeout_s, self._repmgr)
 
     def completed(self, assessment: Assessment) -> Assessment:
         """Mark each fix as not yet verified, and add the results from before the last change."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from outlast.config import ClusterSpec
 from outlast.plugins._deployment.model.repmgr import RepmgrNode
@@ -11,6 +11,7 @@ from outlast.plugins._deployment.services import HostService, running
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.steps.programs import repmgr_command
+from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec
 from outlast.systems.base import ClusterView
 
@@ -22,24 +23,43 @@ def repmgr_services(spec: ClusterSpec, names: Mapping[str, str]) -> dict[str, Ho
 
 
 def repair_steps(
-    attached: AttachedSpec,
+    cluster: AttachedCluster,
     view: ClusterView,
     stopped_units: Mapping[str, list[str]],
     repmgr: Mapping[str, HostService],
 ) -> Iterator[str]:
     """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts."""
-    unhealthy = [node.name for node in view.nodes if not node.healthy]
-    for node in unhealthy:
-        units = attached.host(node).units
-        if logged := [units[name] for name in (attached.manager, "postgres", "repmgrd") if units.get(name)]:
-            yield f"On {node}, read the log:"
-            yield f"  journalctl {' '.join(f'-u {unit}' for unit in logged)}"
-        if view.primary is not None and view.primary != node:
+    attached, unhealthy = cluster.attached, [node.name for node in view.nodes if not node.healthy]
+    if folders := [
+        str(path.parent) for node in unhealthy for path in [*cluster.log_files(node).values()][:1]
+    ]:
+        yield "First read these logs of the last run:"
+        yield from (f"  {folder}" for folder in folders)
+    if view.primary is not None:
+        handled = [node for node in unhealthy if node != view.primary]
+        for node in handled:
             yield from _rejoin(attached, node, view.primary, repmgr)
-    for host, names in stopped_units.items():
-        if host not in unhealthy:
-            yield f"On {host}, start what has stopped, as root:"
-            yield f"  systemctl restart {' '.join(names)}"
+    else:
+        handled = [node.name for node in view.nodes if node.state == "unreachable"]
+        yield from _start_primary(attached, view, handled)
+    for host, units in stopped_units.items():
+        if host not in handled or attached.manager_program:  # the manager decides the role of its server
+            yield f"On {host}, start what has stopped, as root. If that fails, the log shows why."
+            yield from (f"  systemctl restart {unit} || journalctl -n 20 -u {unit}" for unit in units)
+
+
+def _start_primary(attached: AttachedSpec, view: ClusterView, silent: Sequence[str]) -> list[str]:
+    """Return how to start the primary again. That is safe only if every other node has answered as a standby."""
+    if attached.manager_program or view.primaries or len(silent) != 1:
+        return []
+    units = attached.host(silent[0]).units
+    if not units.get("postgres"):
+        return []
+    commands = [f"systemctl restart {units[name]}" for name in ("postgres", "repmgrd") if units.get(name)]
+    return [
+        f"No standby was promoted. If that is still so, start the primary on {silent[0]} again, as root:",
+        f"  {' && '.join(commands)}",
+    ]
 
 
 def _rejoin(attached: AttachedSpec, node: str, primary: str, repmgr: Mapping[str, HostService]) -> list[str]:

@@ -332,6 +332,22 @@ rules:
   - id: service-not-restarted
     explains: [outage]
     facts: [primary-stayed]
+    settings: {version.keepalived: '.+'}
+    cause: >-
+      haproxy on {host} was killed, and nothing restarted it. keepalived left the virtual address there, so its
+      track_script is missing or does not notice that; {outcome}.
+    when:
+      - {log: fault, at: start, match: &haproxy-killed '^process_kill .*process=haproxy\b'}
+      - {log: fault, at: second-half, timer: true, match: *haproxy-killed}
+    unless:
+      - {log: keepalived, match: 'Entering \w+ STATE|VRRP_Script.* failed'}
+    remedy:
+      - text: Give the unit of haproxy Restart=always, and keepalived a track_script that fails while haproxy is down.
+        risk: A service that keeps crashing is restarted without notice, so alert on its restarts.
+
+  - id: service-not-restarted
+    explains: [outage]
+    facts: [primary-stayed]
     cause: '{service} on {host} was killed, and nothing restarted it or routed the clients around it; {outcome}.'
     when:
       - {log: fault, at: start, match: &killed '^process_kill .*process=(?P<service>haproxy|pgbouncer|pgpool|keepalived|vip-manager)\b'}

@@ -177,6 +177,20 @@ rules:
     permanent: true
     fallback: true
 
+  - id: failed-at-boot
+    explains: [node-behind]
+    cause: '{unit} failed on {node} after the reboot.'
+    when:
+      - {log: finding, match: 'has not started (?P<unit>\S+\.service).* since it booted'}
+      - {log: systemd, node: subject, at: until-end, match: '\.service is failed'}
+    quote:
+      - {log: pgbouncer, node: subject, match: 'FATAL'}
+    remedy:
+      - text: Read the log of that unit. A directory below /run that was made by hand does not survive a reboot.
+        risk: none
+    permanent: true
+    fallback: true
+
   - id: shutdown-waits-for-archiver
     explains: [outage, no-failover, node-behind]
     cause: The shutdown of {node} waited for archive_command, which hung or kept failing.

@@ -1,0 +1,60 @@
+"""Checks what the clients need besides healthy servers: their entry point, and the hosts' other services."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+import psycopg
+
+from outlast.errors import HostError
+from outlast.hosts.attached.transport import SSH
+from outlast.plugins._deployment.remote import ask
+from outlast.plugins.attached.cluster import AttachedServers
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.servers._any_encoding import open_connection
+from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
+from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.timeout_scaling import scaled
+
+_INACTIVE: Final = """
+for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || record inactive "$unit"; done
+"""
+"""An init script's unit stays active after its program has exited."""
+
+
+async def route_trouble(cluster: AttachedServers) -> str:
+    """Return why the clients' entry point does not lead to a primary, or ""."""
+    if cluster.attached.client_machines:
+        return ""  # this machine may have no access; the drill checks the route from theirs
+    dsn = cluster.routes()[0].dsn
+    try:
+        async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
+            ((is_standby,),) = await fetch_within(
+                client, "SELECT pg_is_in_recovery()", scaled(LOOK_TIMEOUT_S)
+            )
+    except (psycopg.Error, OSError) as error:
+        return f"the clients' entry point does not reach the primary: {one_line(error)}"
+    return "the clients' entry point leads to a standby" if is_standby else ""
+
+
+async def unit_trouble(attached: AttachedSpec) -> str:
+    """Return which of the units that ran when the cluster was attached do not run now, or ""."""
+    try:
+        stopped = await stopped_units(attached)
+    except HostError as error:
+        return error.message
+    return "; ".join(f"{unit} is not running on {host}" for host, units in stopped.items() for unit in units)
+
+
+async def stopped_units(attached: AttachedSpec) -> dict[str, list[str]]:
+    """Return those units by host. Raises HostError."""
+    hosts = [host for host in attached.hosts if str(host.via).startswith(SSH)]
+    answers = await asyncio.gather(
+        *(
+            ask(attached.machine_access(host.name), _INACTIVE, filter(None, host.units.values()))
+            for host in hosts
+        )
+    )
+    found = {host.name: list(records["inactive"]) for host, records in zip(hosts, answers, strict=True)}
+    return {host: units for host, units in found.items() if units}
