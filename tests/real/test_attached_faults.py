@@ -15,6 +15,11 @@ TOLERANCE_S = 5
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
+def commands_after(sentence, assessment):
+    """Return the commands of one step of the printed repair."""
+    return re.search(rf"{re.escape(sentence)}\n((?:  .*\n)+)", assessment["stopped"])[1]
+
+
 @pytest.mark.xdist_group("attached-faults")
 @pytest.mark.parametrize("name", ["power-off", "partition"])
 def test_a_simulated_fault_agrees_with_the_real_one(name, production_of, record):
@@ -57,6 +62,7 @@ def test_after_a_power_failure_a_standby_is_restored_and_a_replaced_primary_stay
     assert f"If {FIRST} was a primary, do not just start it" in assessment["stopped"]
     assert [staging.site.error_of(host, "pgrep repmgrd") for host in STANDBYS] == ["", ""]
     assert "does not start at boot" in assessment["assumed"][0]
+    assert assessment["selected_verdict"] == "pass"
 
 
 @pytest.mark.xdist_group("repmgr")
@@ -67,8 +73,7 @@ def test_the_printed_repair_lets_an_assessment_be_resumed(production_of):
     stopped = staging.run(*command).json
     assert (stopped["ended"], len(stopped["tested"])) == ("stopped", 1)
 
-    repair = re.search(r"erases the node's data.\n((?:  .*\n)+)", stopped["stopped"])[1]
-    staging.site.run(FIRST, repair)
+    staging.site.run(FIRST, commands_after("erases the node's data.", stopped))
     staging.cluster.wait_until_healthy()
     resumed = staging.run(*command, "--resume").json
     assert (resumed["ended"], len(resumed["tested"])) == ("complete", 2)
@@ -97,3 +102,20 @@ def test_a_follow_command_that_fails_is_the_cause(production_of):
     (finding,) = assessment["findings"]
     assert f'follow_command failed: provided configuration file "{wrong}" not found' in finding["cause"]
     assert "Correct follow_command" in finding["no_remedy"]
+    staging.site.run(
+        STANDBYS[-1], commands_after("does not stream. Make it follow db2, as root:", assessment)
+    )
+    assert staging.cluster.sql("db2", "select application_name from pg_stat_replication") == STANDBYS[-1]
+
+
+@pytest.mark.xdist_group("repmgr")
+def test_a_cluster_in_which_no_standby_was_promoted_gets_its_primary_back(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all")
+    edit = "sed -i '/^promote_command/s,{},{},' /etc/repmgr.conf; systemctl restart repmgrd"
+    right, wrong = "standby promote", "standby promote --dry-run"
+    with staging.changed(STANDBYS[0], edit.format(right, wrong), edit.format(wrong, right)):
+        assessment = staging.run(*ASSESS, "--only", "primary-power-off").json
+    assert "reported success without promoting it" in assessment["findings"][0]["cause"]
+    staging.site.run(FIRST, commands_after(f"start the primary on {FIRST} again, as root:", assessment))
+    assert list(staging.cluster.primaries()) == [FIRST]

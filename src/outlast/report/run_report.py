@@ -134,7 +134,7 @@ class FaultReport:
         return document_of(
             self,
             "fault targets params planned_s at_s healed_s effective evidence means permanent start_s "
-            "end_s ending ending_evidence",
+            "end_s ending ending_evidence left_down",
             ending=self.ending or None,
         )
 

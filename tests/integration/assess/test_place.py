@@ -10,7 +10,7 @@ from scripted_labs import Happening, report_of
 
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
-from outlast.experiments.assess._place import ExcludedFailure, PlaceUnusableError
+from outlast.experiments.assess._place import AwaitsOperatorError, ExcludedFailure, PlaceUnusableError
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
 from outlast.history.assessment import FindingKind
@@ -31,6 +31,7 @@ class ScriptedPlace:
     excluded: dict[str, bool] = field(default_factory=dict)
     breaks_after: float = math.inf
     runs: list[tuple[str, dict]] = field(default_factory=list)
+    error: type = PlaceUnusableError
     title: str = "on the bench"
     tries_fixes: bool = False
     overhead_s: float = 1.0
@@ -58,7 +59,7 @@ class ScriptedPlace:
 
     async def leave(self):
         if len(self.runs) > self.breaks_after:
-            raise PlaceUnusableError("db1 is down", hint="start it")
+            raise self.error("db1 is down", hint="start it")
 
     def completed(self, assessment):
         return assessment
@@ -101,6 +102,14 @@ async def test_a_cluster_that_needs_a_repair_gets_no_further_failure_and_no_pass
     assert len(place.runs) == breaks_after + 1
     assert (assessment.verdict, assessment.ended) == ("unknown", ended)
     assert early_end(assessment).endswith("db1 is down.\nstart it")
+
+
+@pytest.mark.parametrize(("breaks_after", "verdict"), [(0, "unknown"), (2, "pass")])
+async def test_a_former_primary_that_waits_for_an_operator_does_not_spoil_a_complete_list(
+    breaks_after, verdict, tmp_path
+):
+    assessment = await assessed(ScriptedPlace(breaks_after=breaks_after, error=AwaitsOperatorError), tmp_path)
+    assert (assessment.verdict, bool(assessment.stopped)) == (verdict, True)
 
 
 async def test_a_finding_is_neither_repeated_nor_fixed_where_no_fix_can_be_tried(tmp_path):

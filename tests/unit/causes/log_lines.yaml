@@ -170,6 +170,7 @@ recorded:
     - "[INFO] WAL receiver PID on node 3 is 4379"
     - "[INFO] follower node awaiting notification from a candidate node"
     - "[NOTICE] attempting to follow new primary \"db2\" (node ID: 2)"
+    - "[ERROR] unable to connect to target node 1"
     - '[ERROR] provided configuration file "/etc/repmgr/15/repmgr.conf" not found'
     - "[NOTICE] failover validation command returned a non-zero value: 1"
     - "[NOTICE] promotion candidate is \"db2\" (ID: 2)"

@@ -138,7 +138,7 @@ def test_the_kill_of_repmgrd_is_untested_and_each_units_restart_is_named():
     assert reasons["repmgrd is killed"].split("; ")[1:] == [
         "your unit has Restart=no on db1",
         "your unit has Restart=on-failure on db2",
-        "the lab's stand-in for your unit has Restart=no on db3",
+        "the default unit has Restart=no on db3",
     ]
 
 

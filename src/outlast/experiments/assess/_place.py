@@ -55,6 +55,10 @@ class PlaceUnusableError(OutlastError):
     exit_code = 2
 
 
+class AwaitsOperatorError(PlaceUnusableError):
+    """All that is wrong is a former primary which, by the cluster's design, only an operator brings back."""
+
+
 class AssessedPlace(Protocol):
     """Runs the failures one at a time, on a cluster that the user's own tools have built.
 

@@ -29,7 +29,13 @@ from outlast.experiments.assess._advice import despite_review_errors
 from outlast.experiments.assess._fix import cannot_start, failing, listed, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess._patch_writer import CORRECTIONS, PatchWriter
-from outlast.experiments.assess._place import AssessedPlace, ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.experiments.assess._place import (
+    AssessedPlace,
+    AwaitsOperatorError,
+    ExcludedFailure,
+    PlacedRun,
+    PlaceUnusableError,
+)
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
@@ -141,6 +147,7 @@ class Assessor:
         )
         self._excluded: list[ExcludedFailure] = []
         self._stopped = ""
+        self._is_damaged = False
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
         self._lacks_failure = False
@@ -452,6 +459,7 @@ class Assessor:
 
     def _stop(self, error: PlaceUnusableError) -> None:
         self._stopped = f"{error.message}.\n{error.hint}" if error.hint else error.message
+        self._is_damaged = not isinstance(error, AwaitsOperatorError)
 
     def _next(self, places: int) -> Trial | None:
         first = self._cases[0].first
@@ -544,7 +552,7 @@ class Assessor:
         assumed = tuple(dict.fromkeys(filter(None, (case.experiment.failure.assumes for case in cases))))
         is_decisive = SIMULATED_OPERATOR in assumed or any(difference.decisive for difference in differences)
         differs = is_decisive and not spec.accept_differences
-        is_cut_short = ended == "interrupted" or bool(self._stopped)
+        is_cut_short = ended == "interrupted" or self._is_damaged
         verdict = result.verdict_of(cases, is_partial=is_cut_short or self._lacks_failure or differs)
         if self._has_errors:
             verdict = "fail"

@@ -331,7 +331,8 @@ def _sighting(kind: FindingKind, check: Document, report: Document, experiment: 
 
 def _summary(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> str:
     name, value, outage_s = check["name"], check["value"], report["outage_s"]
-    stopped = "" if outage_s is None else f", and writes stopped for {outage_s:.1f} s"
+    at_least = "" if all(gap.get("ended", True) for gap in _outages(report)) else "at least "
+    stopped = "" if outage_s is None else f", and writes stopped for {at_least}{outage_s:.1f} s"
     if kind is FindingKind.LOST_WRITES and value:
         lost = (
             f"{value:,} of {report['acked_writes']:,} committed writes {'was' if value == 1 else 'were'} lost"

@@ -198,7 +198,7 @@ def _restarts(services: Sequence[HostService]) -> str:
     hosts: dict[str, list[str]] = {}
     for service in services:
         is_stated = any(service.host.files[path].origin for path in service.unit.paths)
-        owner = "your unit" if is_stated else "the lab's stand-in for your unit"
+        owner = "your unit" if is_stated else "the default unit"
         setting = f"{owner} has Restart={service.unit.get('Restart', 'no')}"
         hosts.setdefault(setting, []).append(service.host.name)
     return "; ".join(f"{setting} on {', '.join(names)}" for setting, names in hosts.items())

@@ -357,7 +357,7 @@ rules:
       - {log: repmgrd, node: subject, match: 'attempting to follow new primary'}
       - log: repmgrd
         node: subject
-        match: '(?P<error>provided configuration file ".*" not found|[^ ]+: (not found|Permission denied)$)'
+        match: '(?P<error>provided configuration file ".*" not found|unable to connect to target node \d+|[^ ]+: (not found|Permission denied)$)'
     remedy:
       - text: Correct follow_command in that node's repmgr.conf, and restart repmgrd.
         risk: none

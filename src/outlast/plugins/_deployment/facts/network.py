@@ -166,7 +166,9 @@ def _reachable(
                     LoginFact(printable(name), login.purpose, role, "its name does not resolve")
                 )
             elif address and not address.startswith("127."):
-                source.facts.unobserved.append(f"the node {printable(name)}, which was not named")
+                source.facts.unobserved.append(
+                    f"the node {printable(name)}, which is not among the observed hosts"
+                )
         elif target is not source and (target.facts.name, login.options.get("port", "5432")) not in blocked:
             yield target.facts.name, login
 

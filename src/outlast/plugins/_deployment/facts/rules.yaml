@@ -5,7 +5,7 @@ service-stopped:
   severity: error
   summary: "{unit}.service is enabled on {host}, but {state}"
   consequence: The cluster would go into its next failure without it.
-  correction: Find the cause with journalctl -u {unit}, remove it, and start the service.
+  correction: Find the cause with journalctl -u {unit}, remove it, and restart the service.
 service-unused:
   title: An enabled service runs on no host
   severity: warning

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from typing import Final
 
 from outlast.errors import ClusterError, HostError, OutlastError
@@ -64,6 +64,18 @@ async def healthy_primary(
         await _remove_leftovers(cluster)
     assert view.primary is not None
     return view.primary
+
+
+async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
+    """Return whether a standby has replaced some nodes, and nothing is wrong on the other hosts."""
+    view = await cluster.view()
+    if journal.entries(cluster.lab) or len(view.primaries) != 1 or await route_trouble(cluster):
+        return False
+    try:
+        stopped = await stopped_units(cluster.attached)
+    except HostError:
+        return False
+    return {*stopped, *(node.name for node in view.nodes if not node.healthy)} <= down
 
 
 async def _remove_leftovers(cluster: AttachedCluster) -> None:

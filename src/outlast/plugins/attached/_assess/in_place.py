@@ -12,7 +12,12 @@ from outlast.clusters import lookup
 from outlast.config import ClusterSpec
 from outlast.config.drill import _ENTRY_HOST
 from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.experiments.assess._place import (
+    AwaitsOperatorError,
+    ExcludedFailure,
+    PlacedRun,
+    PlaceUnusableError,
+)
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
@@ -23,7 +28,7 @@ from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.service_failures import postgres_starts_at_boot
 from outlast.plugins.attached._assess import earlier
-from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary
+from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary, is_healthy_without
 from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
 from outlast.plugins.attached._assess.reading import RunningDeployment, on_hosts, read_deployment
 from outlast.plugins.attached._assess.repair import repmgr_services
@@ -129,6 +134,7 @@ class InPlace(AttachedPlace):
         self._done = dict(done)
         self._before = before
         self._health_timeout_s = HEALTH_TIMEOUT_S  # shorter after a run that has itself waited in vain
+        self._left_down: set[str] = set()
         self._repmgr = repmgr_services(self.subject.spec, self.names)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
@@ -205,6 +211,7 @@ class InPlace(AttachedPlace):
         end = await super().run(run)
         has_waited = any(check["name"] == "recovery" for check in end.document.get("checks", ()))
         self._health_timeout_s = _BRIEF_CHECK_S if has_waited else HEALTH_TIMEOUT_S
+        self._left_down = {node for fault in end.document.get("faults", ()) for node in fault["left_down"]}
         return end
 
     async def usable_primary(self) -> str:
@@ -213,7 +220,13 @@ class InPlace(AttachedPlace):
 
     async def leave(self) -> None:
         """Require that the cluster is as healthy as it was found."""
-        await healthy_primary(self.cluster(), self.request.progress, self._health_timeout_s, self._repmgr)
+        cluster = self.cluster()
+        try:
+            await healthy_primary(cluster, self.request.progress, self._health_timeout_s, self._repmgr)
+        except PlaceUnusableError as error:
+            if self._left_down and await is_healthy_without(cluster, self._left_down):
+                raise AwaitsOperatorError(error.message, hint=error.hint) from error
+            raise
 
     def completed(self, assessment: Assessment) -> Assessment:
         """Mark each fix as not yet verified, and add the results from before the last change."""

@@ -13,7 +13,7 @@ from outlast.plugins._stack.section import SYSTEM
 from outlast.plugins._stack.steps.programs import repmgr_command
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec
-from outlast.systems.base import ClusterView
+from outlast.systems.base import ClusterView, NodeView, Role
 
 
 def repmgr_services(spec: ClusterSpec, names: Mapping[str, str]) -> dict[str, HostService]:
@@ -37,8 +37,9 @@ def repair_steps(
         yield from (f"  {folder}" for folder in folders)
     if view.primary is not None:
         handled = [node for node in unhealthy if node != view.primary]
-        for node in handled:
-            yield from _rejoin(attached, node, view.primary, repmgr)
+        for node in view.nodes:
+            if node.name in handled:
+                yield from _rejoin(attached, node, view.primary, repmgr)
     else:
         handled = [node.name for node in view.nodes if node.state == "unreachable"]
         yield from _start_primary(attached, view, handled)
@@ -62,8 +63,10 @@ def _start_primary(attached: AttachedSpec, view: ClusterView, silent: Sequence[s
     ]
 
 
-def _rejoin(attached: AttachedSpec, node: str, primary: str, repmgr: Mapping[str, HostService]) -> list[str]:
-    units = attached.host(node).units
+def _rejoin(
+    attached: AttachedSpec, seen: NodeView, primary: str, repmgr: Mapping[str, HostService]
+) -> list[str]:
+    node, units = seen.name, attached.host(seen.name).units
     if attached.manager == "patroni":
         return [
             f"If {node} cannot follow {primary}, rebuild it, which erases its data:",
@@ -74,8 +77,17 @@ def _rejoin(attached: AttachedSpec, node: str, primary: str, repmgr: Mapping[str
         return [f"{warning} Rejoin it as a standby of {primary}."]
     command, login = shlex.join(repmgr_command(repmgr[node])), RepmgrNode.of(repmgr[primary]).login
     source = ["-h", login["host"], "-p", login["port"], "-U", login["user"], "-d", login["dbname"]]
+    lead = [
+        f"{warning} To make it a standby of {primary}, run this there as root. It erases the node's data."
+    ]
+    if seen.role is Role.STANDBY and seen.state != "unreachable":
+        lead = [
+            f"{node} is a standby, but does not stream. Make it follow {primary}, as root:",
+            f"  cd / && {command} standby follow && systemctl restart {units['repmgrd']}",
+            "If that fails, clone it again, which erases its data:",
+        ]
     return [
-        f"{warning} To make it a standby of {primary}, run this there as root. It erases the node's data.",
+        *lead,
         f"  cd / && systemctl stop {units['postgres']} &&",
         f"  {command} standby clone --force --fast-checkpoint {shlex.join(source)} &&",
         f"  systemctl start {units['postgres']} &&",

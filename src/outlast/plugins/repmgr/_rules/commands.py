@@ -78,7 +78,7 @@ def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
     severity="error",
     summary="promote_command does nothing",
     consequence="If this node wins an election, the cluster has no primary.",
-    correction="Set it to a command that runs repmgr standby promote.",
+    correction="Set it to a command that runs repmgr standby promote, without --dry-run.",
     source="repmgr's repmgrd-physical.c, promote_self",
     example=RuleExample(
         cluster="repmgr",
@@ -161,8 +161,9 @@ def check_promote_uses_repmgr(deployment: Deployment) -> Iterator[Problem]:
     title="follow_command does not name the new primary",
     severity="warning",
     summary="follow_command lacks --upstream-node-id=%n",
-    consequence="The node can follow the old primary if that returns.",
-    correction="Add that option.",
+    consequence="Without the option, the node can follow the old primary if that returns. With a fixed ID, it does "
+    "not follow the new primary.",
+    correction="Set the option to %n.",
     source="repmgr's manual, doc/repmgrd-configuration.xml, follow_command",
     example=RuleExample(
         cluster="repmgr", files="repmgr2.conf", bad="follow_command='repmgr standby follow'", good=_FOLLOW
