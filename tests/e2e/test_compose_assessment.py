@@ -75,6 +75,19 @@ def test_a_proxy_that_stays_down_gets_a_restart_policy(
     assert not any(b"canary-" in content for content in [*stored, (before.out + before.err).encode()])
 
 
+def test_a_setting_in_an_image_that_compose_does_not_build_is_tried_with_patronictl() -> None:
+    subprocess.run(["docker", "build", "--tag", "shop-by-hand", "."], check=True, capture_output=True)
+    compose = Path("compose.yml")
+    compose.write_text(compose.read_text().replace("    build: .\n", "").replace(": shop", ": shop-by-hand"))
+
+    done = assess("--only", "dcs-down")
+
+    text = " ".join(done.out.split())
+    assert "a fix passed the selected failures" in text, done.err
+    assert "The patch did not reach Patroni's file in the copy" in text
+    assert "edit-config --force -s failsafe_mode=true" in text
+
+
 def test_a_cluster_that_does_not_come_up_quotes_the_container_at_fault(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

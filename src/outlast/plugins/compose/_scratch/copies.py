@@ -93,10 +93,9 @@ class ProjectCopy:
         """Replace the copy with one that has a fix, and return its primary. Raises ClusterError or UnavailableError."""
         top = self.folder / "current"
         found = await self.start(top, fix.files)
-        if file := fix.lacking_in(top):
-            raise UnavailableError(f"the patch did not change {file} as intended")
+        fix.check_copy(top)
         await self.attach(found, spec)
-        if fix.edits_live:
+        if fix.edits_live or fix.misses_image:
             options = ["--force", *edit_config_options(fix.dynamic)]
             status, output = await self.cluster().patronictl(found.members[0].host, "edit-config", *options)
             if status:

@@ -11,6 +11,7 @@ from typing import Final
 from outlast._secrets import redacted_command
 from outlast.config import ClusterSpec
 from outlast.config.importers.base import Source
+from outlast.errors import UnavailableError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.formats.yaml import read_yaml
 from outlast.plugins._deployment.formats.yaml_editing import with_values
@@ -26,12 +27,17 @@ from outlast.plugins.compose._scratch.running_files import UNITS
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
 from outlast.plugins.compose.importer.long_form import as_mapping
+from outlast.plugins.postgres.editing._caveats import NEED_RESTART
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. Then rebuild and recreate each changed container, standbys first: "
     "docker compose up -d --build --no-deps SERVICE"
+)
+_NOT_BUILT: Final = (
+    "The patch did not reach Patroni's file in the copy, as happens if Compose does not build the image. Its "
+    "settings were tested with the patronictl command below. Build the image yourself, and check that file."
 )
 
 
@@ -43,23 +49,31 @@ class ProjectFix:
         files: The new content of some of its files.
         diffs: The same as a patch.
         expected: The lines that those must bring into the containers' files, by ``HOST/PATH``.
+        bootstrap_only: Those of the containers' files in which it changes nothing but ``bootstrap.dcs``.
         dynamic: The changes of Patroni's dynamic configuration.
         edits_live: Whether the patch lacks some of those, so that patronictl must make them.
+        misses_image: Whether a copy has shown that the patch does not reach those files, with the same effect.
         patronictl: The command that runs it in a node's container.
         obstacle: Why no copy can be given this fix, or "". The report then prints its settings with this reason.
+        start_error: Why a copy with this fix has failed, or "". No further copy is then started with it.
     """
 
     files: dict[Path, bytes] = field(default_factory=dict)
     diffs: list[ConfigChange] = field(default_factory=list)
     expected: dict[str, list[str]] = field(default_factory=dict)
+    bootstrap_only: set[str] = field(default_factory=set)
     dynamic: Mapping[tuple[str, ...], object] = field(default_factory=dict)
     edits_live: bool = False
+    misses_image: bool = False
     patronictl: Sequence[str] = ("patronictl",)
     obstacle: str = ""
+    start_error: str = ""
 
     def changes(self) -> tuple[ConfigChange, ...]:
         """Return the patch, and the steps."""
         steps = [_REDEPLOY] if self.diffs else []
+        if self.misses_image:
+            steps.insert(0, _NOT_BUILT)
         if self.dynamic:
             command = redacted_command(
                 [*self.patronictl, "edit-config", "--force", *edit_config_options(self.dynamic)]
@@ -73,13 +87,27 @@ class ProjectFix:
             steps.append(f"{reason}, so run: {command}")
         return (*self.diffs, ConfigChange("", "", tuple(steps)))
 
-    def lacking_in(self, top: Path) -> str:
-        """Return which file of a copy that was built with the patch does not show it, or ""."""
+    @property
+    def needs_restart(self) -> bool:
+        """Whether patronictl edit-config alone would not put the dynamic settings into effect."""
+        return any("parameters" in key and NEED_RESTART.fullmatch(key[-1]) for key in self.dynamic)
+
+    def check_copy(self, top: Path) -> None:
+        """Check the files of a copy that was built with the patch.
+
+        Raises:
+            UnavailableError: One of them lacks a change that patronictl cannot make instead.
+        """
         for file, lines in self.expected.items():
             text = (top / file).read_text(errors="replace") if (top / file).exists() else ""
-            if not set(map(_words, lines)) <= set(map(_words, text.splitlines())):
-                return file.replace("/", ":/", 1)
-        return ""
+            if set(map(_words, lines)) <= set(map(_words, text.splitlines())):
+                continue
+            if file not in self.bootstrap_only or self.needs_restart:
+                raise UnavailableError(
+                    f"the patch did not change {file.replace('/', ':/', 1)}, perhaps because Compose does not "
+                    "build its image"
+                )
+            self.misses_image = True
 
 
 def project_fix(
@@ -108,6 +136,8 @@ def project_fix(
         elif container and (traced := sources.trace(Path(path), text, container.environment)):
             edits |= traced
             fix.expected[file] = added
+            if fix.dynamic and _differs_only_in_bootstrap(Path(path), text):
+                fix.bootstrap_only.add(file)
         elif file == LIVE_SETTINGS or (fix.dynamic and _differs_only_in_bootstrap(Path(path), text)):
             fix.edits_live = True
         elif file == VERSIONS_FILE:
@@ -123,8 +153,8 @@ def project_fix(
         return ProjectFix(obstacle="Outlast cannot edit your files for it")
     if fixed.watchdog and not spec.watchdog:
         fix.obstacle = "a scratch copy has no watchdog device"
-    elif fix.edits_live and any("parameters" in key for key in fix.dynamic):
-        fix.obstacle = "it was not traced to your files, and may need a restart of PostgreSQL"
+    elif fix.edits_live and fix.needs_restart:
+        fix.obstacle = "it was not traced to your files, and needs a restart of PostgreSQL"
     return fix
 
 

@@ -149,14 +149,18 @@ class _ScratchPlace(AttachedPlace):
         return end
 
     async def _replace(self, run: PlacedRun) -> str:
+        fix = self._fix(run.spec)
+        if fix.start_error:
+            raise UnavailableError(fix.start_error)
         self.request.progress(f"starting a fresh copy{' with the fix' if run.settings else ''}")
-        self._running, fix = None, self._fix(run.spec)
+        self._running = None
         try:
             return await self._copy.restart(run.spec, fix)
         except (ClusterError, ConfigError, HostError, UnavailableError) as error:
             if not run.settings:
                 raise PlaceUnusableError(error.message, hint=error.hint) from error
-            raise UnavailableError(f"a copy with the fix failed: {error.message}") from error
+            fix.start_error = f"a copy with the fix failed: {error.message}"
+            raise UnavailableError(fix.start_error) from error
 
     async def usable_primary(self) -> str:
         """Return the primary that ``run`` has found."""
