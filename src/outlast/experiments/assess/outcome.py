@@ -127,10 +127,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         if check["name"] != DIFFERENCES_CHECK
     ]
     undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]
-    spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
-    if any(check["name"] == "recovery" and check["verdict"] == "fail" for check in checks):
-        # The steps that did run have shown a failure, and the rest were left out because of it.
-        spoiled = [check for check in spoiled if check.get("obstacle") != "steps-left-out"]
+    spoiled = _spoiling(undecided, checks)
     only_differs = len(checks) < len(report["checks"]) and not undecided
     is_valid = (
         (report["verdict"] in ("pass", "fail") or only_differs) and not spoiled and report["acked_writes"] > 0
@@ -187,6 +184,15 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         has_primary=_has_primary(report),
         on_reused_lab=end.on_reused_lab,
     )
+
+
+def _spoiling(undecided: list[Document], checks: list[Document]) -> list[Document]:
+    """Return the checks which show that the experiment itself went wrong."""
+    spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
+    if any(check["name"] == "recovery" and check["verdict"] == "fail" for check in checks):
+        # The steps that did run have shown a failure, and the rest were left out because of it.
+        return [check for check in spoiled if check.get("obstacle") != "steps-left-out"]
+    return spoiled
 
 
 def _is_plain_loss(checks: list[Document], report: Document) -> bool:
