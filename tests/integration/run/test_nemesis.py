@@ -210,13 +210,29 @@ async def test_a_sequential_step_waits_for_a_healthy_cluster_and_writes_even_bey
     async def resumed():
         seen.append(("writes", len(nemesis.records)))
 
-    cluster.view, cluster.spec = view, SimpleNamespace(sync="off")
+    cluster.view, cluster.spec = view, SimpleNamespace(sync="off", system="patroni")
     plan = (PlannedInjection(0.05, "toy", "n1", {}, 0.01, sequential=True),) * 2
     nemesis = Nemesis(cluster, plan, 1, print, lambda _name: toy)
     nemesis.begin(start := now_ns())
     await nemesis.run(end := start + NS_PER_S, resumed=resumed)
     assert seen == ["probed", ("writes", 1)]
     assert nemesis.records[1].effective and nemesis.records[1].started_ns > end
+
+
+@pytest.mark.parametrize(("system", "injected"), [("patroni", 3), ("attached", 1)])
+async def test_only_a_lab_gets_further_steps_while_it_is_unhealthy(system, injected, monkeypatch) -> None:
+    toy, cluster = Toy(), ToyCluster()
+
+    async def view():
+        return SimpleNamespace(missing="n1 has not started pgbouncer.service since it booted")
+
+    monkeypatch.setattr("outlast.run.nemesis._EXTERNAL_RECOVERY_S", 0.2)
+    cluster.view, cluster.spec = view, SimpleNamespace(sync="off", system=system)
+    plan = (PlannedInjection(0.05, "toy", "n1", {}, 0.01, sequential=True),) * 3
+    nemesis = Nemesis(cluster, plan, 1, print, lambda _name: toy)
+    nemesis.begin(start := now_ns())
+    await nemesis.run(start + NS_PER_S)
+    assert len(nemesis.records) == injected
 
 
 async def run_held(heal: str | float, down_s: float) -> tuple[Nemesis, list[int]]:
@@ -257,7 +273,7 @@ async def test_a_sequential_fault_is_healed_before_the_next_however_slow_its_inj
     async def healthy(_cluster: Any) -> None:
         """A toy has no health to wait for."""
 
-    monkeypatch.setattr("outlast.run.nemesis._healthy_again", healthy)
+    monkeypatch.setattr("outlast.run.nemesis._wait_until_healthy", healthy)
     toy, start = SlowToStop(), now_ns()
     plan = tuple(PlannedInjection(at_s, "toy", "n1", {}, 0.05, sequential=True) for at_s in (0.05, 0.1))
     nemesis = Nemesis(cast(Cluster, ToyCluster()), plan, 1, print, lambda _name: toy)
