@@ -1,5 +1,6 @@
 """An assessment in place measures what an independent client sees, and leaves the cluster as it was."""
 
+import json
 import signal
 import time
 from contextlib import ExitStack
@@ -162,3 +163,20 @@ def test_the_reboots_end_at_a_host_whose_pooler_does_not_come_back(staging):
     assert f"pgbouncer.service failed on {rebooted} after the reboot" in assessment["findings"][0]["cause"]
     assert doctor.code == 1
     assert f"pgbouncer is not running on {rebooted}" in str(doctor.json)
+
+
+def test_a_standby_that_would_block_commits_is_not_promoted_and_the_others_are(staging):
+    staging.attach("faults=all")
+    alter = "runuser -u postgres -- psql -c \"alter system {}\" -c 'select pg_reload_conf()'"
+    block, reset = "set synchronous_standby_names = 'elsewhere'", "reset synchronous_standby_names"
+    with staging.changed("db3", alter.format(block), alter.format(reset)):
+        refused = staging.run(*ASSESS, "--only", "switchover").json
+        assert list(staging.cluster.primaries()) == ["db1"]
+        moves = [
+            {"at": at, "action": "switchover", "params": {"to": to}} for at, to in ((2, "db2"), (9, "db1"))
+        ]
+        drill = {"name": "moves", "workload": {"append": {"rate": 5}}, "duration": 25, "sequential": True}
+        (file := staging.outlast.directory / "moves.json").write_text(json.dumps(drill | {"timeline": moves}))
+        run = staging.run("drill", str(file), "--lab", NAME).json
+    assert "db3 cannot take over: ALTER SYSTEM" in refused["not_tested"][0]["reason"]
+    assert [fault["effective"] for fault in run["faults"]] == [True, True]

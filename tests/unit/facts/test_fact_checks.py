@@ -15,6 +15,7 @@ from outlast.plugins._deployment.facts.checks import problems_of
 from outlast.plugins._deployment.facts.model import load_facts
 from outlast.plugins._deployment.facts.pooler_users import is_stale
 from outlast.plugins._deployment.services import running
+from outlast.plugins._stack.fixes import changes_of
 from outlast.plugins._stack.observed import with_watchdog_warning
 from outlast.plugins._stack.reader import read_stack, stack_of
 from outlast.plugins._stack.section import facts_of
@@ -368,3 +369,8 @@ def test_a_fix_that_requires_a_watchdog_names_the_hosts_that_lack_one(collected)
     stack = stack_of(load_cluster(collected(("db2", "watchdog", "problem", "it does not exist"))))
     assert "watchdog on db2 yet" in with_watchdog_warning(Remedy({"watchdog": True}, "A reset."), stack).cost
     assert with_watchdog_warning(Remedy({"sync": "on"}, "A wait."), stack).cost == "A wait."
+
+
+def test_the_steps_of_a_fix_begin_with_the_errors_on_the_hosts(collected):
+    first, *_ = changes_of(load_cluster(collected(altered_names("elsewhere"))), {"patroni.ttl": 45})
+    assert "ALTER SYSTEM RESET synchronous_standby_names on db2" in first.steps[0]

@@ -11,6 +11,7 @@ from outlast._secrets import redacted_command
 from outlast.config.serialise import to_document
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._stack.observed import correction_steps
 from outlast.plugins._stack.patches import patched, relative_name
 from outlast.plugins._stack.reader import describe, known_stack, stack_of
 from outlast.plugins._stack.section import SETTABLE, facts_of
@@ -37,7 +38,7 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
             f"There are no steps, because the changed files cannot be read ({error.message}). Assess them again."
         ]
     first, *others = (replace(change, steps=()) if change.diff else change for change in changes)
-    return (replace(first, steps=(*steps, *first.steps)), *others)
+    return (replace(first, steps=(*correction_steps(stack_of(spec)), *steps, *first.steps)), *others)
 
 
 def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:

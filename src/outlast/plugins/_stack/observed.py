@@ -50,6 +50,16 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
         )
 
 
+def correction_steps(stack: Stack) -> list[str]:
+    """Return a step for each error on the hosts. A fix may restart or promote a node, so these must come first."""
+    return [
+        f"First correct this, because the later steps assume healthy hosts: {problem.text('summary')}. "
+        f"{problem.text('correction')}"
+        for problem in _problems(stack)
+        if problem.is_error
+    ]
+
+
 def note_errors(stack: Stack) -> None:
     """Keep every drill from passing while the hosts have an error.
 

@@ -185,6 +185,7 @@ sync-not-in-force:
 standby-names-altered:
   title: ALTER SYSTEM overrides the synchronous standbys
   severity: error
+  bars_promotion: true
   summary: ALTER SYSTEM has set synchronous_standby_names on {host}
   consequence: That overrides Patroni. As the primary, this node blocks commits, or waits for other standbys than Patroni promotes.
   correction: Run ALTER SYSTEM RESET synchronous_standby_names on {host}, and reload PostgreSQL.

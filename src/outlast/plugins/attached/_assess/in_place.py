@@ -55,7 +55,7 @@ _STARTED_AFTERWARDS: Final = (
     "an operator starts a server that does not start at boot; Outlast does so for a standby, once a run has "
     "ended"
 )
-_NOT_TRIED: Final = "Not yet verified, because Outlast never changes your cluster's configuration"
+_NOT_TRIED: Final = "Outlast never changes your cluster's configuration, so it has not tried this"
 
 
 @contextlib.asynccontextmanager

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._secrets import redacted_command
+from outlast.clock import deadline_ns, now_ns
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ConfigError, OutlastError, UnavailableError
@@ -166,7 +167,15 @@ class AttachedPlace:
             cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
         replay = "" if run.settings else self.replay(drill.name, run.seed)
-        request = RunRequest(run.seed, replay, lab=self.lab, new_folder=partial(_new_folder, run.folder))
+        overdue_ns = deadline_ns(drill.duration_s + self.overhead_s)
+
+        def say(text: str) -> None:
+            """Show what a run is waiting for, once it takes longer than planned."""
+            if now_ns() > overdue_ns:
+                self.request.progress(f"{drill.name} takes longer than planned: {text}")
+
+        new_folder = partial(_new_folder, run.folder)
+        request = RunRequest(run.seed, replay, lab=self.lab, new_folder=new_folder, say=say)
         async with cluster.reserve(faults=True):
             result = await run_drill(
                 cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request

@@ -82,6 +82,8 @@ class GuardedFault(Fault):
     async def _refuse_early(self, on: str, params: Mapping[str, JSON]) -> None:
         """Check the candidates before the workload starts, if the primary is the target and an error is known."""
         view = await self._cluster.view()
+        if params.get("to") == view.primary:
+            return  # a later step, which switches back to it
         if view.primary and on in ("primary", view.primary) and await has_known_error(self._cluster):
             await self._require_candidate(Injection(self.name, (view.primary,), params), view)
 
