@@ -372,5 +372,5 @@ def test_a_fix_that_requires_a_watchdog_names_the_hosts_that_lack_one(collected)
 
 
 def test_the_steps_of_a_fix_begin_with_the_errors_on_the_hosts(collected):
-    first, *_ = changes_of(load_cluster(collected(altered_names("elsewhere"))), {"patroni.ttl": 45})
+    first, *_ = changes_of(load_cluster(collected(MEMBERS, altered_names("elsewhere"))), {"patroni.ttl": 45})
     assert "ALTER SYSTEM RESET synchronous_standby_names on db2" in first.steps[0]
