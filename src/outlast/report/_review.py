@@ -25,7 +25,7 @@ def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
     for item in review:
         place = f"{item.file}:{item.line}" if item.line else item.file
         places.setdefault(replace(item, file="", line=None), []).append(place)
-    return {item: ", ".join(own) for item, own in places.items()}
+    return {item: ", ".join(dict.fromkeys(own)) for item, own in places.items()}
 
 
 def first_place(places: str) -> str:

@@ -86,7 +86,7 @@ class ScratchProject:
             edited_files: New contents for some of the user's files, in the copy only.
 
         Raises:
-            ConfigError: The build or the start failed, or the project does not use an edited file.
+            ConfigError: The build or the start failed.
         """
         if not self.folder.exists():
             _scratch.record(self.folder)
@@ -102,11 +102,6 @@ class ScratchProject:
             owners = copy.write(edits)
         except OSError as error:
             raise ConfigError(f"cannot be copied: {error.strerror}", file=error.filename) from error
-        unused = [path for path in edits if below(copy.root, path) not in owners]
-        if unused and resolved == self.resolved:
-            raise ConfigError(
-                "the project does not use this file, so its edit has no effect", file=str(unused[0])
-            )
         await _scratch.set_owners(self.folder, owners)
         await self._pull_missing(isolated.model)
         recipe = (list(_builds(isolated.model)), built_from)
