@@ -93,7 +93,12 @@ def test_nothing_is_left(moment: str, number: signal.Signals, tmp_path: Path) ->
         down = outlast("down", "--lab", name)
         assert down.code == 0, down.err
     assert left_of(name) == []
-    assert subprocess.run(["pgrep", "-f", name], check=False).returncode == 1
+    # An orphaned client ends by itself, once its last operation on the frozen server has timed out.
+    until(
+        lambda: subprocess.run(["pgrep", "-f", name], check=False).returncode == 1,
+        "the clients to end",
+        poll_s=0.5,
+    )
     assert sorted(top.rglob("*")) == files
 
 
