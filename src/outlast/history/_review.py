@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Literal
+from typing import Final, Literal
+
+REVIEW_KEY: Final = "review"
+"""A key in a remedy's settings that means: correct the errors that the review found in the user's files.
+
+The key ``review.RULE`` also corrects the warnings of that rule.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from outlast.config import load_cluster
+from outlast.history._review import REVIEW_KEY
 from outlast.plugins._deployment.hosts import StackHost
 from outlast.plugins._stack.fixes import changes_of
 from outlast.plugins._stack.reader import describe
 from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command, script_steps
 from outlast.plugins._stack.steps.shell import WORK_DIRECTORY
 from outlast.sdk import ClusterSpec
-from outlast.systems._review_key import REVIEW_KEY
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 ON_HOSTS = re.compile(r"On ([\w, -]+), run as root: (.*)", re.DOTALL)

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from outlast.experiments.assess.cases import Settings, setting_texts
+from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
-from outlast.systems._review_key import REVIEW_KEY
 
 CORRECTIONS: Final = {REVIEW_KEY: "corrected"}
 """The settings that stand for the review's corrections."""

@@ -53,7 +53,7 @@ from outlast.experiments.campaigns.executor import Executor
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan, PlannedFailure
 from outlast.history._lab_differences import SIMULATED_OPERATOR
-from outlast.history._review import ReviewItem
+from outlast.history._review import REVIEW_KEY, ReviewItem
 from outlast.history.assessment import (
     Assessment,
     ConfigChange,
@@ -66,7 +66,6 @@ from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
 from outlast.report._versions import merged_versions, unobserved_in
 from outlast.run._shared_lab import needs_first_primary
-from outlast.systems._review_key import REVIEW_KEY
 from outlast.systems.assessment import FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system

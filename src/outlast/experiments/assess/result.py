@@ -22,9 +22,9 @@ from outlast.experiments.assess.cases import (
 from outlast.experiments.assess.outcome import RunOutcome
 from outlast.history._features import FeatureKind
 from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
+from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
 from outlast.report._sentence import sentence
-from outlast.systems._review_key import REVIEW_KEY
 
 Ended = Literal["complete", "budget", "interrupted", "stopped"]
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from outlast._secrets import redacted_command
 from outlast.config.serialise import to_document
+from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.observed import correction_steps
@@ -23,7 +24,6 @@ from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY, upgraded_listin
 from outlast.plugins.postgres.editing.diff import unified_diff
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.sdk import ClusterSpec, ConfigError, UnavailableError
-from outlast.systems._review_key import REVIEW_KEY
 
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:

@@ -17,7 +17,7 @@ from outlast.config.drill import _ENTRY_HOST
 from outlast.config.serialise import to_document
 from outlast.extras import missing
 from outlast.history._lab_differences import LabDifference
-from outlast.history._review import ReviewItem
+from outlast.history._review import REVIEW_KEY, ReviewItem
 from outlast.history.history import JSON
 from outlast.plugins._deployment.hosts import HostFile, Stack
 from outlast.plugins._deployment.services import services_of
@@ -68,7 +68,6 @@ from outlast.sdk import (
     publish,
 )
 from outlast.systems import credentials
-from outlast.systems._review_key import REVIEW_KEY
 from outlast.systems._sealed_hosts import ENTRY_PORT
 from outlast.systems.builds import own_program
 from outlast.systems.registry import system

@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Iterable
 from typing import Final
 
+from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
 from outlast.report.assessment.findings import _TITLES
 from outlast.report.assessment.recovery import RecoveryCell
 from outlast.report.assessment.wording import assignments, count, seconds
-from outlast.systems._review_key import REVIEW_KEY
 
 AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
 """The note on a figure with an asterisk."""
