@@ -57,13 +57,18 @@ def test_a_whole_assessment_agrees_with_the_client_and_changes_nothing(staging, 
 
     assert (assessment["ended"], assessment["stopped"]) == ("complete", "")
     # Debian's Patroni would take the leader key back.
-    assert sorted(assessment["not_selected"]) == ["frozen-primary", "manager-hang"]
+    assert set(assessment["not_selected"]) == {
+        "dcs-link-cut",
+        "frozen-primary",
+        "manager-hang",
+        "primary-partition",
+    }
     assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
     assert staging.configuration() == before
     assert staging.leftover_roles() == ""
     assert leaked_secrets(staging.cluster, staging.outlast.directory / "state") == []
     tested = {failure["name"]: failure for failure in assessment["tested"]}
-    assert {"primary-partition", "primary-power-off", "rolling-reboot", "haproxy-kill"} <= tested.keys()
+    assert {"manager-kill", "primary-power-off", "rolling-reboot", "haproxy-kill"} <= tested.keys()
     assert tested.keys().isdisjoint({"disk-full", "archive-hangs", "dcs-down"})
     assert assessment["verdict"] == "fail"  # replication is asynchronous
     assert not assessment["recommendation"]["verified"]

@@ -37,6 +37,8 @@ from outlast.timeout_scaling import scaled
 LOG: Final = logging.getLogger(__name__)
 
 SQL_TIMEOUT_S: Final = 15.0
+_CLEAN_UP_WAIT_S: Final = 60.0
+"""The longest wait for a primary. The run has already waited for the cluster to recover."""
 IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
 """A marker file in the lab directory. It exists from before the schema is created until after it is dropped."""
@@ -290,7 +292,7 @@ async def _clean_up(cluster: AttachedServers) -> None:
     if not (cluster.lab.folder / SCHEMA_NOTE).exists():
         return
     try:
-        await remove_schema(cluster, cluster.model.outage_s)
+        await remove_schema(cluster, min(cluster.model.outage_s, _CLEAN_UP_WAIT_S))
     except OutlastError as error:
         LOG.warning(
             "warning: could not drop the schema %s: %s\nhint: run outlast detach --lab %s to remove it",

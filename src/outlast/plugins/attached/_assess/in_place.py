@@ -21,7 +21,6 @@ from outlast.experiments.assess._place import (
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
-from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.services import HostService
 from outlast.plugins._stack.client_path import PROXIES
 from outlast.plugins._stack.reader import stack_of
@@ -167,16 +166,13 @@ class InPlace(AttachedPlace):
     def _may_strand_standbys(self, failure: FailureMode) -> bool:
         """Return whether a replaced primary can return as the leader, on a timeline that its standbys cannot follow.
 
-        One that was suspended stays on its old timeline. One that was cut off is promoted again, and learns that
-        its successor's timeline is taken only from an archive.
+        An archive does not make that safe: the former primary may then hold the key although it cannot start.
         """
-        spec, faults = self.subject.spec, {step.fault for step in failure.drill.timeline}
+        faults = {step.fault for step in failure.drill.timeline}
         if failure.tolerated or not self._overwrites_leader_key:
             return False
-        if "net_partition" in faults:
-            nodes = Deployment(stack_of(spec)).patroni.nodes
-            return not all(node.restore_command.text and node.uses_rewind for node in nodes)
-        return "host_frozen" in faults or ("process_pause" in faults and not spec.watchdog)
+        is_paused = "process_pause" in faults and not self.subject.spec.watchdog
+        return is_paused or not faults.isdisjoint({"net_partition", "host_frozen"})
 
     @cached_property
     def _overwrites_leader_key(self) -> bool:
