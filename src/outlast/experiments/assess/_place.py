@@ -56,7 +56,7 @@ class PlaceUnusableError(OutlastError):
 
 
 class AwaitsOperatorError(PlaceUnusableError):
-    """All that is wrong is a former primary which, by the cluster's design, only an operator brings back."""
+    """All that is wrong is a stopped server which, by the cluster's design, only an operator starts."""
 
 
 class AssessedPlace(Protocol):

@@ -67,7 +67,7 @@ async def healthy_primary(
 
 
 async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
-    """Return whether a standby has replaced some nodes, and nothing is wrong on the other hosts."""
+    """Return whether nothing is wrong, except that some of the nodes in ``down`` have not been started."""
     view = await cluster.view()
     if journal.entries(cluster.lab) or len(view.primaries) != 1 or await route_trouble(cluster):
         return False
@@ -75,7 +75,9 @@ async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
         stopped = await stopped_units(cluster.attached)
     except HostError:
         return False
-    return {*stopped, *(node.name for node in view.nodes if not node.healthy)} <= down
+    # A server that has been started, and does not stream, no longer waits for an operator.
+    waiting = {node.name for node in view.nodes if node.name in down and node.state == "unreachable"}
+    return {*stopped, *(node.name for node in view.nodes if not node.healthy)} <= waiting
 
 
 async def _remove_leftovers(cluster: AttachedCluster) -> None:
