@@ -1,0 +1,268 @@
+"""Reads Kubernetes resources from YAML or JSON as kubectl does, and sets values in their text.
+
+So ``on`` and ``no`` are booleans, a date is text, an anchor may be defined again, and the last of repeated keys counts.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+import yaml  # type: ignore[import-untyped]  # comes with Patroni
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.yaml_editing import with_values
+from outlast.plugins.postgres.editing.editor import NotEditableError
+
+MANIFEST_BYTES_MAX: Final = 64 << 20
+"""A rendered chart includes the definitions of its resources, which take several megabytes."""
+_VALUES_MAX: Final = 500_000
+"""In one document, with its aliases expanded."""
+_DEPTH_MAX: Final = 100
+_SEPARATOR: Final = re.compile(r"^(?=---(?:\s|$))", re.MULTILINE)
+_DEFINITION: Final = re.compile(r"""^kind:[ \t]*["']?CustomResourceDefinition\b""", re.MULTILINE)
+_WORDS: Final[Mapping[str, bool | None]] = {
+    spelling: value
+    for words, value in (("y yes on true", True), ("n no off false", False), ("null ~", None))
+    for word in words.split()
+    for spelling in (word, word.title(), word.upper())
+}
+_DECIMAL: Final = re.compile(r"[-+]?(0|[1-9][0-9_]{0,30})")
+_OCTAL: Final = re.compile(r"0o?[0-7]{1,30}")
+_FRACTION: Final = re.compile(r"[-+]?([0-9]{1,30}\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,2})?")
+
+
+@dataclass(frozen=True, slots=True)
+class _Located:
+    """A value with its line, and those of its entries. size: how many values it holds."""
+
+    value: Any
+    line: int
+    entries: Mapping[str | int, _Located] = field(default_factory=dict)
+    size: int = 1
+
+
+@dataclass(frozen=True, slots=True)
+class ManifestDocument:
+    """The text between two ``---``. start: its offset in the file's text. line: its first line in the file."""
+
+    file: str
+    text: str
+    start: int
+    line: int
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ManifestResource:
+    """A Kubernetes resource in a file.
+
+    Attributes:
+        prefix: Its path in the document, which is empty unless it is an item of a list.
+    """
+
+    document: ManifestDocument
+    prefix: Path
+    _root: _Located
+
+    @property
+    def data(self) -> dict[str, Any]:
+        """Its content as JSON. An alias shares its anchor's object, so copy it through JSON before a change."""
+        return dict(self._root.value)
+
+    @property
+    def file(self) -> str:
+        """The name of its file."""
+        return self.document.file
+
+    @property
+    def group(self) -> str:
+        """Its API group, such as ``postgresql.cnpg.io``, or "" for the core group."""
+        return self._text("apiVersion").rpartition("/")[0]
+
+    @property
+    def kind(self) -> str:
+        """Its kind, such as ``Cluster``."""
+        return self._text("kind")
+
+    @property
+    def name(self) -> str:
+        """Its name, or ""."""
+        return self._text("metadata", "name")
+
+    @property
+    def namespace(self) -> str:
+        """Its namespace, or "" if it states none."""
+        return self._text("metadata", "namespace")
+
+    def get(self, *path: str | int) -> Any:
+        """Return the value at a path of keys and indexes, or None."""
+        located, is_found = self._closest(path)
+        return located.value if is_found else None
+
+    def line_of(self, *path: str | int) -> int:
+        """Return the line of a key in the file. A missing key has the line of its closest section."""
+        return self._closest(path)[0].line
+
+    def _text(self, *path: str) -> str:
+        value = self.get(*path)
+        return "" if value is None or isinstance(value, dict | list) else str(value)
+
+    def _closest(self, path: Path) -> tuple[_Located, bool]:
+        located = self._root
+        for key in path:
+            if key not in located.entries:
+                return located, False
+            located = located.entries[key]
+        return located, True
+
+
+def resources_in(source: Source) -> list[ManifestResource]:
+    """Return a file's resources, except CustomResourceDefinitions. Raises ConfigError for invalid syntax."""
+    return [resource for document in documents_in(source) for resource in resources_of(document)]
+
+
+def documents_in(source: Source) -> Iterator[ManifestDocument]:
+    """Yield a file's documents without parsing them, except CustomResourceDefinitions."""
+    start, line = 0, 1
+    for text in _SEPARATOR.split(source.text):
+        if text.strip() and not _DEFINITION.search(text):
+            yield ManifestDocument(source.file, text, start, line)
+        start, line = start + len(text), line + text.count("\n")
+
+
+def resources_of(document: ManifestDocument) -> list[ManifestResource]:
+    """Return the resource in a document, or the items of its list. Raises ConfigError for invalid syntax."""
+    root = _parse(document)
+    return list(_resources(document, (), root)) if root else []
+
+
+def data_of(document: ManifestDocument) -> Any:
+    """Return the content of a document that need not be a resource. Raises ConfigError for invalid syntax."""
+    root = _parse(document)
+    return root.value if root else None
+
+
+def _resources(document: ManifestDocument, prefix: Path, located: _Located) -> Iterator[ManifestResource]:
+    value = located.value
+    if isinstance(value, list):
+        for index, item in located.entries.items():
+            yield from _resources(document, (*prefix, index), item)
+    elif isinstance(value, dict) and isinstance(value.get("kind"), str) and "apiVersion" in value:
+        if value["kind"].endswith("List") and "items" in value:
+            yield from _resources(document, (*prefix, "items"), located.entries["items"])
+        elif value["kind"] != "CustomResourceDefinition":
+            yield ManifestResource(document, prefix, located)
+
+
+def _parse(document: ManifestDocument) -> _Located | None:
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    try:
+        events = yaml.parse(document.text.removeprefix("\ufeff"), loader)
+        roots = [
+            _DocumentBuilder(document, events).build(next(events), 0)
+            for event in events
+            if isinstance(event, yaml.DocumentStartEvent)
+        ]
+    except yaml.MarkedYAMLError as error:
+        # A key without a colon, or an open quote, is noticed only later.
+        starts_earlier = error.context in ("while scanning a simple key", "while scanning a quoted scalar")
+        line = document.line + (error.context_mark if starts_earlier else error.problem_mark).line
+        raise ConfigError(f"invalid YAML: {error.problem}", file=document.file, line=line) from None
+    except (yaml.YAMLError, UnicodeError):
+        reason = "invalid YAML: the document contains a control character, or is not UTF-8"
+        raise ConfigError(reason, file=document.file, line=document.line) from None
+    return roots[0] if roots else None
+
+
+class _DocumentBuilder:
+    """Builds the values of one document from the parser's events."""
+
+    def __init__(self, document: ManifestDocument, events: Iterator[Any]) -> None:
+        self._document = document
+        self._events = events
+        self._anchors: dict[str, _Located] = {}
+
+    def build(self, event: Any, depth: int) -> _Located:
+        """Return the value that starts with an event."""
+        line = self._document.line + event.start_mark.line
+        if isinstance(event, yaml.AliasEvent):
+            if event.anchor not in self._anchors:
+                raise self._error("invalid YAML: an alias has no anchor", line)
+            return replace(self._anchors[event.anchor], line=line)
+        if depth > _DEPTH_MAX:
+            raise self._error(f"the document is nested more than {_DEPTH_MAX} levels deep", line)
+        if isinstance(event, yaml.ScalarEvent):
+            is_plain = not event.style and not (event.tag or "").endswith(":str")
+            located = _Located(_plain_value(event.value) if is_plain else event.value, line)
+        else:
+            located = self._collection(isinstance(event, yaml.MappingStartEvent), line, depth)
+        if event.anchor:
+            self._anchors[event.anchor] = located
+        return located
+
+    def _collection(self, is_mapping: bool, line: int, depth: int) -> _Located:
+        entries: dict[str | int, _Located] = {}
+        while not isinstance(event := next(self._events), yaml.CollectionEndEvent):
+            item = self.build(event, depth + 1)
+            if not is_mapping:
+                entries[len(entries)] = item
+                continue
+            if isinstance(item.value, dict | list):
+                raise self._error("invalid YAML: a key is not text, as in an unrendered template", item.line)
+            value = self.build(next(self._events), depth + 1)
+            if item.value == "<<":
+                for merged in value.entries.values() if isinstance(value.value, list) else [value]:
+                    entries = {**merged.entries, **entries}
+            else:
+                key = item.value if isinstance(item.value, str) else json.dumps(item.value)
+                entries[key] = _Located(value.value, item.line, value.entries, value.size)
+        size = 1 + sum(entry.size for entry in entries.values())
+        if size > _VALUES_MAX:
+            raise self._error(f"the document has more than {_VALUES_MAX:,} values", line)
+        values = {key: entry.value for key, entry in entries.items()}
+        return _Located(values if is_mapping else list(values.values()), line, entries, size)
+
+    def _error(self, reason: str, line: int) -> ConfigError:
+        return ConfigError(reason, file=self._document.file, line=line)
+
+
+def _plain_value(text: str) -> JsonValue:
+    if not text or text in _WORDS:
+        return _WORDS.get(text)
+    if _DECIMAL.fullmatch(text):
+        return int(text.replace("_", ""))
+    if _OCTAL.fullmatch(text):
+        return int(text, 8)
+    return float(text) if _FRACTION.fullmatch(text) else text
+
+
+def with_resource_values(text: str, resource: ManifestResource, values: Mapping[Path, JsonValue]) -> str:
+    """Return a file's text with values of one resource set. Every other character stays as it is.
+
+    Args:
+        text: The text from which the resource was read.
+        values: By their path in the resource. Missing sections are added.
+
+    Raises:
+        NotEditableError: A value cannot be set in place, or not without changing another one through an alias.
+    """
+    document = resource.document
+    if not text.startswith(document.text, document.start):
+        raise NotEditableError
+    in_document = {(*resource.prefix, *path): value for path, value in values.items()}
+    edited = with_values(document.text.replace("\r\n", "\n"), in_document, shared=False)
+    if "\r\n" in document.text:
+        edited = edited.replace("\n", "\r\n")
+    try:
+        after = {found.prefix: found for found in resources_of(replace(document, text=edited))}
+    except ConfigError as error:
+        raise NotEditableError from error
+    if any(after[resource.prefix].get(*path) != value for path, value in values.items()):
+        raise NotEditableError
+    return text[: document.start] + edited + text[document.start + len(document.text) :]
