@@ -9,8 +9,10 @@ from pathlib import Path
 
 import click
 
-from kubernetes import images, lifetime, loopback, programs
+from kubernetes import cloudnative, images, lifetime, loopback, programs, volumes
+from kubernetes.api import Api
 from kubernetes.database import EDITOR, Database
+from kubernetes.node import CONTROL_PLANE_ADDRESS
 
 _SWITCH = click.Choice(["on", "off"])
 
@@ -52,6 +54,20 @@ def start(name: str, synchronous: bool, no_python: bool) -> None:
         database.deploy(images.PATRONI_WITHOUT_PYTHON if no_python else images.PATRONI, synchronous)
         lifetime.keep(cluster)
     click.echo(f"{database.url} is healthy")
+
+
+@main.command("start-cloudnative")
+@click.argument("name")
+def start_cloudnative(name: str) -> None:
+    """Start three nodes with the provided CloudNativePG and no database, and leave them running."""
+    assert not (lack := programs.lack_for_nodes() or cloudnative.lack()), lack
+    with lifetime.owned(name) as cluster:
+        click.echo(f"starting Kubernetes, with logs in {cluster.folder}")
+        cluster.start()
+        click.echo("three nodes are ready; starting the operator")
+        cloudnative.install(cluster)
+        lifetime.keep(cluster)
+    click.echo("the operator is ready")
 
 
 @main.command(context_settings={"allow_interspersed_args": False})
@@ -112,6 +128,13 @@ def kill_node(name: str, node: str) -> None:
 def start_node(name: str, node: str) -> None:
     """Boot a killed node."""
     lifetime.find(name).start_node(node)
+
+
+@main.command(hidden=True)
+@click.argument("name")
+def provision(name: str) -> None:
+    """Provision volumes. This runs inside the control plane."""
+    volumes.provision(Api(lifetime.HOME / name, f"https://{CONTROL_PLANE_ADDRESS}:6443"))
 
 
 @main.command(hidden=True)

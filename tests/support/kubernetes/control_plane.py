@@ -56,6 +56,7 @@ def api_server(api: Api, etcd_port: int = 2379) -> list[str]:
         f"--service-cluster-ip-range={SERVICES}",
         "--kubelet-preferred-address-types=InternalIP",
         "--allow-privileged",
+        "--enable-aggregator-routing",  # there is no kube-proxy beside it, so it calls a webhook's pod directly
     ]
 
 

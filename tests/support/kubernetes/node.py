@@ -35,6 +35,8 @@ _KUBELET = {
     "failSwapOn": False,
     "oomScoreAdj": 0,
     "resolvConf": "",
+    "clusterDomain": "cluster.local",
+    "clusterDNS": [CONTROL_PLANE_ADDRESS],  # nothing listens there unless an operator is installed
     "volumePluginDir": "/var/lib/kubelet/volume-plugins",
     "imageGCHighThresholdPercent": 100,
     "evictionHard": {"memory.available": "50Mi"},
@@ -78,7 +80,7 @@ class Node:
         socket = Path(f"/proc/{machine.pid()}/root", "run/containerd/containerd.sock")
         wait(socket.exists, f"containerd: see {machine.folder}/containerd.log")
         if image_archive:
-            machine.run("ctr", "--namespace=k8s.io", "images", "import", str(image_archive), timeout_s=300)
+            self.import_images(image_archive)
         common = [f"--kubeconfig={self.api.admin}", f"--hostname-override={machine.name}"]
         own = [f"--config={machine.folder}/kubelet.json", f"--node-ip={address_of(self.number)}"]
         machine.spawn([str(BIN / "kubelet"), *common, *own])
@@ -86,6 +88,9 @@ class Node:
         machine.spawn(
             [str(BIN / "kube-proxy"), *common, *hands_off, "--proxy-mode=nftables", f"--cluster-cidr={PODS}"]
         )
+
+    def import_images(self, archive: Path) -> None:
+        self.machine.run("ctr", "--namespace=k8s.io", "images", "import", str(archive), timeout_s=300)
 
     def _mounts(self) -> str:
         lines = [f'mkdir -p "$1/{name}"; mount --bind "$1/{name}" /var/{name}' for name in ("lib", "log")]
