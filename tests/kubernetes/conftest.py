@@ -12,7 +12,7 @@ import pytest
 from kubernetes.cluster import Cluster
 from kubernetes.database import EDITOR, Database
 
-from kubernetes import host, lifetime, programs
+from kubernetes import cloudnative, host, lifetime, programs
 
 REUSE = "OUTLAST_TEST_CLUSTER"
 """Names a running cluster to use, which saves the start."""
@@ -36,6 +36,16 @@ def kubernetes_cluster() -> Iterator[Cluster]:
         Database(cluster).deploy()
         yield cluster
     assert host.snapshot(name) == before
+
+
+@pytest.fixture(scope="session")
+def cloudnative_cluster(request: pytest.FixtureRequest) -> Cluster:
+    """The session's cluster with the provided CloudNativePG. Without one, the test is skipped before any start."""
+    if lack := cloudnative.lack():
+        pytest.skip(lack)
+    cluster = request.getfixturevalue("kubernetes_cluster")
+    cloudnative.install(cluster)
+    return cluster
 
 
 @pytest.fixture
@@ -62,3 +72,18 @@ def database(
         monkeypatch.setenv(name, value)
     with kubernetes_cluster.outside():
         yield database
+
+
+@pytest.fixture
+def cloudnative_admin(
+    cloudnative_cluster: Cluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, _one_at_a_time: None
+) -> Iterator[Cluster]:
+    """A running CloudNativePG, seen from outside the pod network by the administrator."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
+    cloudnative_cluster.restore()
+    cloudnative.wait_until_ready(cloudnative_cluster)
+    for name, value in programs.environment(cloudnative_cluster.api.admin).items():
+        monkeypatch.setenv(name, value)
+    with cloudnative_cluster.outside():
+        yield cloudnative_cluster
