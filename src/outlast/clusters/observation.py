@@ -59,6 +59,7 @@ class Observer:
     def __init__(self, cluster: Cluster, keep_s: float = 0.5) -> None:
         self._cluster = cluster
         self._keep_ns = int(keep_s * NS_PER_S)
+        self._pause_s_min: float = getattr(cluster, "_sample_s_min", 0.0)
         self._changed_ns = 0
         self._longest: dict[str, float] = {}
         self.look_s = 0.0
@@ -139,7 +140,8 @@ class Observer:
             may_slow_down: Allows the longer interval, unless something has changed recently or every sample
                 is being stored.
         """
-        await asyncio.sleep(self._calm_pause_s() if may_slow_down else poll_interval_s(SAMPLE_S))
+        pause_s = self._calm_pause_s() if may_slow_down else poll_interval_s(SAMPLE_S)
+        await asyncio.sleep(max(pause_s, self._pause_s_min))
 
     def _calm_pause_s(self) -> float:
         is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS

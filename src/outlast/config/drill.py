@@ -390,6 +390,10 @@ class DrillSpec:
         description="skip the time that it takes to detect a powered-off node; downtime and availability are not "
         "checked",
     )
+    shipped_keys: Annotated[SkipJsonSchema[frozenset[str]], Field(exclude=True)] = dataclasses.field(
+        default=frozenset(), init=False, compare=False, repr=False
+    )
+    """The dotted keys whose values come from a built-in drill. A cluster may adapt only these."""
 
     def __post_init__(self) -> None:
         if self.duration_s <= 0:

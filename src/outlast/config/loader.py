@@ -18,10 +18,10 @@ from outlast.config._data_paths import anchored
 from outlast.config._imported import with_replacements
 from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place, parse_document, read_document, read_text
+from outlast.config.document import Document, Place, dotted, parse_document, read_document, read_text
 from outlast.config.drill import ClusterNeeds, DrillSpec
 from outlast.config.formats.base import Path
-from outlast.config.overrides import apply_overrides, split_overrides
+from outlast.config.overrides import apply_overrides, parse_override, split_overrides
 from outlast.config.serialise import to_document
 from outlast.config.settings import scope_of
 from outlast.config.timeline_check import check_timeline
@@ -166,14 +166,23 @@ def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
 
 def load_drill(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
     """Load a drill by its name, from any suite, or from a file. Raises ConfigError."""
-    return validate(DrillSpec, _named(drill_document(source, overrides), source))
+    return _drill_in(drill_document(source, overrides), source, overrides)
 
 
 def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
     """Load a drill as ``load_drill`` does, but raise ConfigError for keys that a run would ignore."""
     document = drill_document(source, overrides)
-    drill = validate(DrillSpec, _named(document, source))
+    drill = _drill_in(document, source, overrides)
     check_timeline(drill, document)
+    return drill
+
+
+def _drill_in(document: Document, source: str | FilePath, overrides: Sequence[str]) -> DrillSpec:
+    drill = validate(DrillSpec, _named(document, source))
+    shipped = (dotted(path) for path, place in document.places.items() if place.file == f"drill {source}")
+    stated = tuple(f"{dotted(parse_override(text).path)}." for text in overrides)
+    keys = frozenset(key for key in shipped if not f"{key}.".startswith(stated))
+    object.__setattr__(drill, "shipped_keys", keys)
     return drill
 
 

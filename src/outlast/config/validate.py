@@ -38,7 +38,7 @@ def settings_of(kind: type) -> dict[str, FieldInfo]:
     if issubclass(kind, Sectioned):
         return kind.all_settings()
     fields: dict[str, FieldInfo] = kind.__pydantic_fields__  # type: ignore[attr-defined]
-    return {_key(name, field): field for name, field in fields.items()}
+    return {_key(name, field): field for name, field in fields.items() if not field.exclude}
 
 
 def _key(name: str, field: FieldInfo) -> str:

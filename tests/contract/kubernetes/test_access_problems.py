@@ -271,5 +271,18 @@ def test_the_partition_lasts_until_cloudnative_pg_can_fail_over(orders: Orders) 
     assert lengths("cloudnative-pg") == (235, 250)
     assert lengths("cloudnative-pg", "duration=5m") == (235, 300)
     assert lengths("cloudnative-pg", "timeline.0.heal=10s") == (10, 55)
-    with pytest.raises(UnavailableError, match="would end before CloudNativePG fails over"):
-        lengths("cloudnative-pg", "duration=60s")
+    assert lengths("cloudnative-pg", "timeline.0.heal=40s") == (40, 55)
+    for duration in ("55s", "60s"):
+        with pytest.raises(UnavailableError, match="would end before CloudNativePG fails over"):
+            lengths("cloudnative-pg", f"duration={duration}")
+
+
+def test_only_the_rate_of_a_built_in_drill_is_lowered_for_the_relay(orders: Orders, tmp_path: Path) -> None:
+    def rate(source: str, *overrides: str) -> float | None:
+        return attach("orders", LOOK).restrict(load_drill(source, overrides)).workload["append"].rate_per_s
+
+    orders.record("load")
+    own = tmp_path / "switchover.yaml"
+    own.write_text("workload: {append: {rate: 500/s}}")
+    assert rate("switchover") == rate("switchover", "workload.append.clients=2") == 40
+    assert rate("switchover", "workload.append.rate=500/s") == rate(str(own)) == 500

@@ -57,6 +57,8 @@ class KubernetesCluster(AttachedCluster):
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
     relayed_timeouts = ("connect", "query")
+    _sample_s_min = 0.25
+    """Through the relay, more frequent probes of the servers would cost as much CPU time as the workload."""
 
     def __init__(
         self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec, *manager: PrimaryManager
@@ -220,11 +222,12 @@ class KubernetesCluster(AttachedCluster):
         return await remove_leftovers(self.kubectl)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Fit the drill to ``limits`` and to the operator. Reject it if it would outlast the relay's deadline."""
-        if self.section.operator == "cloudnative-pg":
-            from outlast.plugins.kubernetes._partition_length import lengthened
+        """Fit the drill to ``limits``, the relay and the operator. Reject it if it outlasts the relay's deadline."""
+        from outlast.plugins.kubernetes._fitted_drills import lengthened, slowed
 
+        if self.section.operator == "cloudnative-pg":
             drill = lengthened(drill, self.model.outage_s)
+        drill = slowed(drill)
         if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
             raise UnavailableError(
                 f"{drill.name} runs for longer than the relay pod's deadline of {RUN_MAX_S // 3600} h",

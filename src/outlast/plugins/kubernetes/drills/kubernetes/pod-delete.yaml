@@ -3,7 +3,7 @@
 # deleted with its grace period. Either a standby is promoted or the new pod becomes the primary; both are correct.
 # Expected verdict: pass.
 title: Delete the primary's pod and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
+workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
 timeline:
   - {at: 3s, fault: pod_delete, on: primary, heal: 0s}
 duration: 4m  # maximum duration; CloudNativePG gives a primary three minutes to shut down

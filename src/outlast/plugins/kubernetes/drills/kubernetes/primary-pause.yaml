@@ -3,7 +3,7 @@
 # when a standby is promoted or the cluster's failover timeouts have passed. One client stays connected to each pod.
 # Expected verdict: pass.
 title: Pause PostgreSQL on the primary and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
+workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
 timeline:
   - {at: 3s, fault: process_pause, on: primary, heal: after_failover, params: {process: postgres}}
 duration: 120s
