@@ -88,7 +88,114 @@ PROXY_CONTAINER = """\
     restart: always
     volumes: [./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg]
 """
+CLOUDNATIVE = """\
+apiVersion: postgresql.cnpg.io/v1
+kind: Cluster
+metadata:
+  name: shop
+spec:
+  instances: 3
+  smartShutdownTimeout: 0
+  switchoverDelay: 60
+  storage:
+    size: 50Gi
+  affinity:
+    enablePodAntiAffinity: true
+    podAntiAffinityType: required
+    topologyKey: topology.kubernetes.io/zone
+  postgresql:
+    synchronous:
+      method: any
+      number: 1
+      failoverQuorum: true
+    parameters:
+      max_connections: "200"
+      max_slot_wal_keep_size: 10GB
+  backup:
+    barmanObjectStore: {destinationPath: 's3://backups/'}
+"""
+CLOUDNATIVE_POOLER = """\
+apiVersion: postgresql.cnpg.io/v1
+kind: Pooler
+metadata: {name: shop-pooler}
+spec:
+  cluster: {name: shop}
+  instances: 2
+  pgbouncer: {poolMode: session}
+"""
+CLOUDNATIVE_BACKUP = """\
+apiVersion: postgresql.cnpg.io/v1
+kind: ScheduledBackup
+metadata: {name: nightly}
+spec:
+  cluster: {name: shop}
+  schedule: "0 0 2 * * *"
+  method: barmanObjectStore
+"""
+ZALANDO = """\
+apiVersion: acid.zalan.do/v1
+kind: postgresql
+metadata:
+  name: shop
+spec:
+  teamId: sales
+  numberOfInstances: 3
+  enableLogicalBackup: true
+  volume: {size: 50Gi}
+  postgresql:
+    version: "16"
+    parameters:
+      max_slot_wal_keep_size: 10GB
+  patroni:
+    synchronous_mode: true
+    synchronous_mode_strict: true
+    failsafe_mode: true
+"""
+ZALANDO_OPERATOR = """\
+apiVersion: acid.zalan.do/v1
+kind: OperatorConfiguration
+metadata: {name: operator}
+configuration:
+  kubernetes:
+    enable_pod_antiaffinity: true
+    pod_antiaffinity_topology_key: topology.kubernetes.io/zone
+"""
+CRUNCHY = """\
+apiVersion: postgres-operator.crunchydata.com/v1beta1
+kind: PostgresCluster
+metadata:
+  name: shop
+spec:
+  postgresVersion: 16
+  instances:
+    - name: main
+      replicas: 3
+      minAvailable: 2
+      dataVolumeClaimSpec: {resources: {requests: {storage: 50Gi}}}
+      topologySpreadConstraints:
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}
+  backups:
+    pgbackrest:
+      repos:
+        - {name: repo1, s3: {bucket: backups}, schedules: {full: "0 2 * * *"}}
+  patroni:
+    dynamicConfiguration:
+      failsafe_mode: true
+      synchronous_mode_strict: true
+      synchronous_mode: true
+"""
 CLUSTERS = {
+    "cloudnative": {
+        "cluster.yaml": CLOUDNATIVE,
+        "pooler.yaml": CLOUDNATIVE_POOLER,
+        "backup.yaml": CLOUDNATIVE_BACKUP,
+    },
+    "cloudnative pair": {
+        "clusters.yaml": f"{CLOUDNATIVE}---\n"
+        + CLOUDNATIVE.replace("shop", "billing").replace("/'}", "/', serverName: billing}")
+    },
+    "zalando": {"cluster.yaml": ZALANDO, "operator.yaml": ZALANDO_OPERATOR},
+    "crunchy": {"cluster.yaml": CRUNCHY},
     "compose": {
         "compose.yml": "services:\n"
         + "".join(POOLED_CONTAINER.replace("@", n) for n in "123")

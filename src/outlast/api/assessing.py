@@ -122,7 +122,7 @@ def assess(
             warnings=subject.warnings,
             changes=subject.changes,
             started_ns=started_ns,
-            review=review.items if (review := review_for_lab(names)) else None,
+            review=review.items if (review := review_for_lab(names, rto_s=objectives.rto_s)) else None,
             _selection=selection,
             _on_verdict=lambda assessment: _LOG.info(early_verdict(assessment)),
         )

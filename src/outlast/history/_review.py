@@ -55,6 +55,8 @@ class FileReviews:
     items: tuple[ReviewItem, ...]
     ignored_by_option: tuple[ReviewItem, ...] = ()
     ignored_by_comment: tuple[ReviewItem, ...] = ()
+    has_manifests: bool = False
+    """Whether a cluster is an operator's. Only the rules for those use the RTO."""
 
     @property
     def ignored(self) -> tuple[ReviewItem, ...]:
@@ -70,7 +72,8 @@ class FileReviews:
                 for item in found
             )
 
-        return FileReviews(
+        return replace(
+            self,
             clusters=tuple(
                 replace(cluster, files=tuple(new if file == old else file for file in cluster.files))
                 for cluster in self.clusters

@@ -136,17 +136,17 @@ def test_a_translation_of_one_directory_of_hosts_keeps_the_live_settings():
     assert "live.yml" in asyncio.run(read_assessed(sources, options, translate=True)).sources
 
 
-@pytest.mark.parametrize("words", ["unknown.yml", "described.yaml", "operator.yaml --cluster shop"])
+@pytest.mark.parametrize("words", ["unknown.yml", "described.yaml", "unknown.yml --cluster shop"])
 def test_a_named_file_that_no_cluster_uses_is_noted(words):
     assert unused_files("shop", *words.split()) == words.split()[:1]
 
 
-@pytest.mark.parametrize("source", ["patroni", "described.yaml", "operator.yaml"])
+@pytest.mark.parametrize("source", ["patroni", "described.yaml"])
 def test_ignore_warns_if_nothing_is_reviewed(source):
     assert NO_EFFECT in before_the_labs(source, "--ignore", "fsync")
 
 
-@pytest.mark.parametrize("words", ["shop", "shop --translate", "listing.yaml"])
+@pytest.mark.parametrize("words", ["shop", "shop --translate", "listing.yaml", "operator.yaml"])
 def test_ignore_does_not_warn_if_files_are_reviewed(words):
     assert NO_EFFECT not in before_the_labs(*words.split(), "--ignore", "fsync")
 

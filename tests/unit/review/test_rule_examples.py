@@ -8,7 +8,7 @@ import pytest
 from sound_clusters import SECRET, write_cluster
 
 from outlast.plugins._deployment.review.catalog import all_checks
-from outlast.plugins._stack.review import corrected_files, review_clusters, review_files
+from outlast.plugins._stack.review import corrected_files, review_clusters
 
 RULES = {check.rule.name: check.rule for check in all_checks()}
 each_rule = pytest.mark.parametrize("rule", RULES.values(), ids=list(RULES))
@@ -37,20 +37,24 @@ def write_example(directory, example, lines):
     return [str(directory)]
 
 
+def reviewed(paths, example):
+    return review_clusters(paths, rto_s=example.rto_s).items
+
+
 def errors_in(items):
     return {(item.rule, item.file) for item in items if item.severity == "error"}
 
 
 @each_rule
 def test_the_good_example_is_sound(tmp_path, rule):
-    items = review_files(write_example(tmp_path, rule.example, rule.example.good))
+    items = reviewed(write_example(tmp_path, rule.example, rule.example.good), rule.example)
     assert [item for item in items if item.rule == rule.name or item.severity == "error"] == []
 
 
 @each_rule
 def test_the_bad_example_is_reported_and_any_fix_removes_it(tmp_path, rule):
     paths = write_example(tmp_path, rule.example, rule.example.bad)
-    before = review_files(paths)
+    before = reviewed(paths, rule.example)
     assert (rule.name, rule.severity) in {(item.rule, item.severity) for item in before}, before
     assert SECRET not in repr(before)
 
@@ -58,7 +62,7 @@ def test_the_bad_example_is_reported_and_any_fix_removes_it(tmp_path, rule):
     if corrected := corrected_files(paths, also=[rule.name], ignore=others):
         for file, content in corrected.items():
             Path(file).write_bytes(content)
-        after = review_files(paths)
+        after = reviewed(paths, rule.example)
         assert rule.name not in {item.rule for item in after}
         assert errors_in(after) <= errors_in(before)
 

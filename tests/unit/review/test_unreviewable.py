@@ -51,6 +51,7 @@ all:
 ZALANDO = (
     "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata:\n  name: shop\nspec:\n  numberOfInstances: 3\n"
 )
+ALL_CLOUDNATIVE = "kubectl get clusters.postgresql.cnpg.io,poolers,scheduledbackups -A -o yaml"
 CLOUDNATIVE = """\
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
@@ -101,7 +102,20 @@ CASES = {
     "operator without a lab": (
         {"db.yaml": CLOUDNATIVE},
         "operator",
-        "outlast attach k8s://db/shop --name running && outlast doctor --lab running",
+        "outlast assess db.yaml --review-only",
+    ),
+    "template of an operator's cluster": (
+        {"db.yaml.j2": CLOUDNATIVE + "{% if backups %}\n  backup: {}\n{% endif %}\n"},
+        "operator",
+        ALL_CLOUDNATIVE + REVIEW,
+    ),
+    "release of CloudNativePG's chart": (
+        {
+            "db.yaml": "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nspec:\n  chart:\n    spec:\n"
+            "      chart: cluster\n      sourceRef: {name: cloudnative-pg}\n"
+        },
+        "helm",
+        ALL_CLOUDNATIVE + REVIEW,
     ),
     "stateful set": ({"db.yaml": STATEFUL_SET}, "kubernetes", ATTACH.format("k8s://db/billing")),
     "stateful set of an image": (
@@ -121,7 +135,7 @@ CASES = {
     "chart of an operator": (
         CHART | {"chart/templates/db.yaml": ZALANDO.replace("3", "{{ .Values.count }}")},
         "helm",
-        "helm template ./chart > rendered.yaml && outlast assess rendered.yaml",
+        "helm template ./chart" + REVIEW,
     ),
     "chart with dependencies": (
         {
@@ -129,7 +143,7 @@ CASES = {
             "chart/templates/db.yaml": ZALANDO.replace("3", "{{ .Values.count }}"),
         },
         "helm",
-        "helm dependency build ./chart && helm template ./chart > rendered.yaml && outlast assess rendered.yaml",
+        "helm dependency build ./chart && helm template ./chart" + REVIEW,
     ),
     "chart of repmgr": (
         CHART | {"chart/templates/start.sh": WRITER},
@@ -236,7 +250,7 @@ async def test_outlast_accepts_the_commands_that_it_prints(files):
         calls = parsed_by_outlast(item.next_step.command)
         assert calls
         for _, *arguments in calls:
-            if arguments[0] in files:
+            if arguments[0] in files and "--review-only" not in arguments:
                 assert (await read_assessed(arguments, ImportOptions())).spec.system == "patroni"
 
 
@@ -345,7 +359,7 @@ def test_a_drill_names_the_same_next_step():
 
 
 def test_standard_input_is_not_named_in_a_command(monkeypatch):
-    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(ZALANDO.encode())))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(PIGSTY.encode())))
     assert outlast_in_process("assess", "-", "--review-only").err.endswith("outlast assess FILE\n")
 
 

@@ -19,6 +19,7 @@ from outlast.history._review import FileReviews
 from outlast.history.documents import document_of
 from outlast.plugins._deployment.discovery.files import TOO_LARGE
 from outlast.plugins._deployment.discovery.unreviewable.steps import argument
+from outlast.plugins._deployment.formats.manifests import MANIFEST_BYTES_MAX
 from outlast.plugins._deployment.review.catalog import all_rules
 from outlast.plugins._stack.arguments import attached_by, is_cluster_file
 from outlast.plugins._stack.next_steps import nothing_to_review
@@ -29,7 +30,9 @@ from outlast.report._sarif import sarif_of
 STANDARD_STREAM: Final = "-"
 
 
-def required_review(sources: Sequence[str], ignore: Sequence[str], cluster: str | None) -> FileReviews:
+def required_review(
+    sources: Sequence[str], ignore: Sequence[str], cluster: str | None, rto_s: float | None = None
+) -> FileReviews:
     """Return the review of some files, one of which may be standard input. Raises ConfigError if there is none."""
     for source in sources:
         if source in PRESETS:
@@ -38,8 +41,8 @@ def required_review(sources: Sequence[str], ignore: Sequence[str], cluster: str 
         if source != STANDARD_STREAM and not os.path.lexists(source):
             raise ConfigError("no such file or directory", file=source)
     if STANDARD_STREAM in sources:
-        return _review_with_input(sources, ignore, cluster)
-    if (review := review_of(sources, ignore, cluster)) is None:
+        return _review_with_input(sources, ignore, cluster, rto_s)
+    if (review := review_of(sources, ignore, cluster, rto_s)) is None:
         if len(sources) == 1 and (is_cluster_file(sources[0]) or attached_by(sources[0])):
             raise ConfigError(
                 "this cluster file lists no files to review",
@@ -51,9 +54,15 @@ def required_review(sources: Sequence[str], ignore: Sequence[str], cluster: str 
     return review
 
 
-def _review_with_input(sources: Sequence[str], ignore: Sequence[str], cluster: str | None) -> FileReviews:
-    content = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(BYTES_MAX + 1)
-    if len(content) > BYTES_MAX:
+def _review_with_input(
+    sources: Sequence[str], ignore: Sequence[str], cluster: str | None, rto_s: float | None
+) -> FileReviews:
+    content = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MANIFEST_BYTES_MAX + 1)
+    is_manifest = b"apiVersion" in content.replace(b"\0", b"")  # PowerShell pipes UTF-16
+    if is_manifest and len(content) > MANIFEST_BYTES_MAX:
+        reason = f"it is larger than {MANIFEST_BYTES_MAX >> 20} MiB, the limit for manifests"
+        raise ConfigError(reason, file="standard input", hint="render only the part with the databases")
+    if not is_manifest and len(content) > BYTES_MAX:
         raise ConfigError(TOO_LARGE, file="standard input", hint="pass one program's configuration")
     if not content.strip():
         raise ConfigError(
@@ -66,7 +75,7 @@ def _review_with_input(sources: Sequence[str], ignore: Sequence[str], cluster: s
         file.write_bytes(content)
         paths = [str(file) if source == STANDARD_STREAM else source for source in sources]
         try:
-            return required_review(paths, ignore, cluster).renamed(str(file), STANDARD_STREAM)
+            return required_review(paths, ignore, cluster, rto_s).renamed(str(file), STANDARD_STREAM)
         except ConfigError as error:
             if error.file != str(file):
                 raise

@@ -37,10 +37,10 @@ from outlast.experiments.assess._selection import failure_names
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.history._review import ReviewItem
 from outlast.plugins._deployment.review.catalog import require_rules
-from outlast.plugins._stack.own_files import review_for_lab
+from outlast.plugins._stack.own_files import require_lab_for, review_for_lab
 from outlast.report._review import print_review
 
-_FOR_A_REVIEW: Final = ("review_only", "ignore", "sarif_file", "cluster", "as_json")
+_FOR_A_REVIEW: Final = ("review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
 _NOT_FOR_A_REVIEW: Final = (
     "html_file",
     "junit_file",
@@ -238,7 +238,9 @@ def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
         raise ConfigError(
             "--json and --sarif - would both write to standard output", hint="name a file for --sarif"
         )
-    review = required_review(sources, options.ignore, options.cluster)
+    review = required_review(sources, options.ignore, options.cluster, options.rto)
+    if options.rto is not None and not review.has_manifests:
+        warn("--rto has no effect with --review-only")
     if options.sarif_file:
         write_sarif(review, options.sarif_file)
     if options.sarif_file != STANDARD_STREAM:
@@ -250,13 +252,20 @@ def _first_review(sources: tuple[str, ...], options: AssessOptions) -> tuple[Rev
     """Review the files before any lab starts, and print that. Return None if there are none to review."""
     if STANDARD_STREAM in (*sources, options.sarif_file):
         raise ConfigError("- works only with --review-only", hint="use a file instead")
-    review = review_for_lab(sources, options.ignore, options.cluster, translate=options.translate)
+    review = review_for_lab(
+        sources, options.ignore, options.cluster, translate=options.translate, rto_s=options.rto
+    )
     if options.sarif_file:
-        write_sarif(review or required_review(sources, options.ignore, options.cluster), options.sarif_file)
+        write_sarif(
+            review or required_review(sources, options.ignore, options.cluster, options.rto),
+            options.sarif_file,
+        )
     if review is None:
         return None
     if review.items and not options.dry_run:
         print_review(ERR, review)
+    if review.has_manifests:
+        require_lab_for(sources, options.cluster)
     return review.items
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from shlex import join, quote
 
@@ -15,6 +15,8 @@ from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
 from outlast.plugins._deployment.discovery.naming import cluster_names
 from outlast.plugins._deployment.discovery.walk import FileListing, list_files
 from outlast.plugins._deployment.hosts import Stack
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.finding import OperatorManifests, find_manifests
 from outlast.plugins._stack.directory import read_directory, read_file
 from outlast.plugins._stack.loose import place_cluster
 from outlast.plugins._stack.loose.files import TRANSLATE
@@ -72,24 +74,45 @@ class UserCluster:
 
 @dataclass(frozen=True, slots=True)
 class UserClusters:
-    """What some arguments hold. clusters: sorted by name. strays: the files that are reviewed by themselves."""
+    """What some arguments hold.
+
+    Attributes:
+        clusters: Those in the programs' own files, sorted by name.
+        strays: The files that are reviewed by themselves.
+        manifests: The operators' clusters, which only ``with_manifests`` looks for.
+    """
 
     arguments: Sequence[str]
     listing: FileListing
     clusters: Sequence[UserCluster]
     strays: LooseCluster
+    manifests: OperatorManifests = field(default_factory=OperatorManifests)
+
+    def with_manifests(self) -> UserClusters:
+        """Return a copy that also has the operators' clusters. No lab runs those as written."""
+        return replace(
+            self, manifests=find_manifests(self.listing, [cluster.name for cluster in self.clusters])
+        )
 
     def named(self, name: str) -> list[UserCluster]:
         """Return the cluster that has a name, or else all that have it as their scope."""
         exact = [cluster for cluster in self.clusters if cluster.name == name]
         return exact or [cluster for cluster in self.clusters if cluster.scope == name]
 
+    def operated(self, name: str | None) -> list[OperatedCluster]:
+        """Return the operators' clusters, or those that a name means unless it means one of the others."""
+        if name is None:
+            return self.manifests.clusters
+        return [] if self.named(name) else self.manifests.named(name)
+
     def require(self, name: str) -> list[UserCluster]:
         """Return the same, but raise ConfigError if there is none."""
         if clusters := self.named(name):
             self._check_manager(clusters)
             return clusters
-        names = ", ".join(cluster.name for cluster in self.clusters)
+        names = ", ".join(
+            [*(own.name for own in self.clusters), *(own.name for own in self.manifests.clusters)]
+        )
         raise ConfigError(
             f"the files describe no cluster named {name}",
             key="--cluster",

@@ -38,6 +38,7 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
     """Return what deploys a cluster among the files that the review leaves out, apart from samples and backups."""
     clusters = [found.strays, *(cluster.loose for cluster in found.clusters if cluster.loose)]
     used = {file.path for cluster in clusters for file in (*cluster.files, *cluster.unreadable)}
+    used |= found.manifests.files
     rest = [
         Path(file.path)
         for file in candidate_files(found.listing.loose)
@@ -51,9 +52,8 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
         if file.is_regular and file.name.endswith(_TOOL_SUFFIXES)
     ]
     # A playbook that only copies the reviewed files hides nothing.
-    return next(
-        (item for item in describe_deployments(rest) if item.holds_settings or not found.clusters), None
-    )
+    is_reviewed = bool(found.clusters or found.manifests.clusters)
+    return next((item for item in describe_deployments(rest) if item.holds_settings or not is_reviewed), None)
 
 
 def instead_of_translating(sources: Sequence[str]) -> str:

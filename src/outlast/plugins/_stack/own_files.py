@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Final
 
 from outlast.config.document import Document
 from outlast.config.loader import PRESETS
+from outlast.errors import ConfigError
 from outlast.history._review import FileReviews
 from outlast.plugins._deployment.discovery.file_names import is_other_material
+from outlast.plugins._deployment.discovery.unreviewable.steps import argument
+from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.review.catalog import require_rules
 from outlast.plugins._stack.arguments import (
     attached_by,
@@ -29,16 +35,20 @@ RUN_AS_WRITTEN: Final = (
 
 
 def review_of(
-    sources: Sequence[str], ignore: Sequence[str] = (), cluster: str | None = None
+    sources: Sequence[str], ignore: Sequence[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews | None:
-    """Return the review of the programs' own files, or None if there are none. Raises ConfigError."""
+    """Return the review of the programs' own files and of manifests, or None if there are none. Raises ConfigError."""
     if len(sources) == 1 and (document := document_with_files(sources[0])):
         return _review_of_listed(document, ignore, cluster)
     found = own_files(sources)
-    if found is None or not (found.clusters or found.strays.files or found.strays.unreadable):
+    if found is None:
         return None
-    review = review_found(found, ignore, cluster)
-    has_only_templates = not found.clusters and any(item.rule == "not-rendered" for item in review.items)
+    found = found.with_manifests()
+    has_manifests = found.manifests.clusters or found.manifests.errors
+    if not (found.clusters or found.strays.files or found.strays.unreadable or has_manifests):
+        return None
+    review = review_found(found, ignore, cluster, rto_s)
+    has_only_templates = not review.clusters and any(item.rule == "not-rendered" for item in review.items)
     # A stray file among templates must not make the whole repository look reviewed.
     return None if has_only_templates and all(item.severity != "error" for item in review.items) else review
 
@@ -60,12 +70,47 @@ def _review_of_listed(document: Document, ignore: Sequence[str], cluster: str | 
 
 
 def review_for_lab(
-    sources: Sequence[str], ignore: Sequence[str] = (), cluster: str | None = None, *, translate: bool = False
+    sources: Sequence[str],
+    ignore: Sequence[str] = (),
+    cluster: str | None = None,
+    *,
+    translate: bool = False,
+    rto_s: float | None = None,
 ) -> FileReviews | None:
     """Return the review of the cluster that a lab would run, or None if it has no such files. Raises ConfigError."""
     found = own_files(sources)
     chosen = chosen_cluster(found, cluster, translate=translate) if found else None
-    return review_found(found, ignore, chosen.name) if found and chosen else None
+    if found is None:
+        return None
+    if chosen:
+        return review_found(found, ignore, chosen.name)
+    found = found.with_manifests()
+    operated = found.operated(cluster)
+    if len(operated) == 1:
+        return review_found(found, ignore, operated[0].name, rto_s)
+    return review_found(found, ignore, cluster, rto_s) if _are_cloudnative(operated) else None
+
+
+def require_lab_for(sources: Sequence[str], cluster: str | None) -> None:
+    """Raise ConfigError if the sources have only clusters of CloudNativePG, which no lab can stand in for."""
+    found = own_files(sources)
+    if found is None or found.clusters:
+        return
+    operated = found.with_manifests().operated(cluster)
+    if not _are_cloudnative(operated):
+        return
+    words = [*(argument(Path(source)) for source in sources), "--kubernetes", "CONTEXT"]
+    if cluster or operated[1:]:
+        words += ["--cluster", shlex.quote(operated[0].name)]
+    raise ConfigError(
+        "the files were only reviewed, because no local lab can run CloudNativePG",
+        hint="to test a scratch copy on a Kubernetes cluster that has the operator, with its context in place of "
+        f"CONTEXT, run:\n  outlast assess {' '.join(words)}\nor add --review-only",
+    )
+
+
+def _are_cloudnative(clusters: Sequence[OperatedCluster]) -> bool:
+    return bool(clusters) and all(isinstance(cluster, CloudNativeCluster) for cluster in clusters)
 
 
 def own_files(sources: Sequence[str]) -> UserClusters | None:

@@ -110,3 +110,22 @@ NO_SPARE_SYNC_STANDBY: Final = ReviewRule(
     ),
     compares_files=True,
 )
+
+SLOTS_UNLIMITED: Final = ReviewRule(
+    name="slots-unlimited",
+    title="The cluster's slots keep WAL without a limit",
+    severity="warning",
+    summary="max_slot_wal_keep_size is not set, so a stalled standby or subscriber can fill the primary's disk",
+    consequence="Its slot keeps all WAL until the primary stops (drill wal-disk-fills).",
+    correction="Set it to as much as the WAL disk can spare.",
+    cost="A standby or subscriber that falls further behind must be set up again.",
+    source="PostgreSQL manual, max_slot_wal_keep_size; patroni#1732 and #1941",
+    example=RuleExample(
+        cluster="repmgr",
+        files="postgresql.conf",
+        bad="# max_slot_wal_keep_size = -1",
+        good="max_slot_wal_keep_size = 20GB",
+        given=[("postgresql.conf", "wal_level = replica", "wal_level = logical")],
+    ),
+    is_trade_off=True,
+)

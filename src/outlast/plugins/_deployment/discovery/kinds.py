@@ -105,9 +105,11 @@ def kind_of(path: str, code: str) -> str:
     ``variables`` is a file of ``PATRONI_*`` variables, and ``patronictl`` is the output of ``show-config``.
     """
     name = path.rpartition("/")[2].lower()
-    if kind := _kind_by_keys(name, top_keys(code), code):
+    keys = top_keys(code)
+    if kind := _kind_by_keys(name, keys, code):
         return kind
-    if re.search(r"\.(ya?ml|json)\b", name):  # a playbook or a manifest may embed any other file
+    # A playbook or a manifest may embed any other file.
+    if re.search(r"\.(ya?ml|json)\b", name) or "apiVersion" in keys:
         return ""
     if re.search(r"(?m)^\[Service\]", code):
         return "unit" if name.endswith(".service") and _runs_program(name, code) else ""

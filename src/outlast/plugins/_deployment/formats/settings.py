@@ -7,11 +7,15 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.conf import with_assignment
+from outlast.plugins._deployment.formats.manifests import resources_in, with_resource_values
 from outlast.plugins._deployment.formats.yaml_editing import with_values
 
 Edit = Callable[[str], str]
 """Returns a file's corrected text. Raises NotEditableError."""
+MANIFEST: Final = "manifest"
+"""The kind of a setting in a Kubernetes resource. Its path starts at that resource."""
 YAML_KINDS: Final = ("patroni", "patronictl", "vip-manager")
 _SWITCHES: Final = {"true": "on", "yes": "on", "false": "off", "no": "off"}
 
@@ -61,6 +65,8 @@ class FileSetting:
 
     def set_to(self, value: Any) -> Edit:
         """Return the edit that gives it a value."""
+        if self.kind == MANIFEST:
+            return ResourceEdit(self, value)
         if self.kind in YAML_KINDS:
             return lambda text: with_values(text, {self.path: value})
         if self.kind == "environment":  # in a unit, a Compose file or a file of variables
@@ -80,6 +86,21 @@ class FileSetting:
     def renamed(self, name: str) -> Edit:
         """Return the edit that corrects its key."""
         return self.substitute(rf"(?i)\b{re.escape(str(self.path[-1]))}\b", name)
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceEdit:
+    """The edit that gives a setting of a Kubernetes resource a value."""
+
+    setting: FileSetting
+    value: Any
+
+    def __call__(self, text: str) -> str:
+        """Return the file's corrected text. Raises NotEditableError and ConfigError."""
+        at = self.setting
+        resources = resources_in(Source(at.file, text))
+        own = next(resource for resource in resources if resource.line_of(*at.path) == at.line)
+        return with_resource_values(text, own, {at.path: self.value})
 
 
 @dataclass(eq=False, slots=True)

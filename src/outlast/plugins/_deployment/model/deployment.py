@@ -35,6 +35,7 @@ from outlast.plugins._deployment.model.repmgr import RepmgrNode
 from outlast.plugins._deployment.model.servers import ServerFiles, loose_server_files, plain_server_files
 from outlast.plugins._deployment.model.stores import StoreProcesses
 from outlast.plugins._deployment.model.vip_manager import VipManager, vip_manager_of
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.services import STORES, HostService, services_of
 from outlast.sdk import ConfigError, Source
 
@@ -55,6 +56,7 @@ class Deployment:
         mounted_files: The real paths that a Compose project gives to the cluster's containers.
         empty_haproxy_files: Each loose haproxy.cfg that has no settings, and that nothing is known to fill.
         neighbours: The other clusters in the user's files. A lab does not know them.
+        operated: The cluster in the manifests of an operator. Such a deployment has no hosts.
     """
 
     stack: Stack
@@ -68,6 +70,7 @@ class Deployment:
     mounted_files: Collection[str] = ()
     empty_haproxy_files: Sequence[str] = ()
     neighbours: Sequence[NeighbourCluster] = ()
+    operated: OperatedCluster | None = None
 
     @property
     def is_placed(self) -> bool:
@@ -101,6 +104,8 @@ class Deployment:
     @cached_property
     def sources(self) -> list[Source]:
         """All of the user's files, each once."""
+        if self.operated:
+            return [self.operated.sources[file] for file in self.operated.files]
         hosts = [*self.stack.hosts, *(service.host for service in self.unplaced)]
         files = [*(file for host in hosts for file in host.files.values()), self.stack.live_settings]
         return list({file.origin: file.as_written for file in files if file and file.origin}.values())
@@ -266,6 +271,8 @@ class Deployment:
     @cached_property
     def parameter_sets(self) -> list[ServerParameters]:
         """The PostgreSQL parameters of each node, and those of each file whose node is not known."""
+        if self.operated:
+            return [self.operated.server_parameters]
         has_patroni = bool(self.configured("patroni"))
         loose = [ServerParameters(file.parameters, file.version, has_patroni) for file in self.loose_servers]
         if (live := self.patroni.live) and not self.patroni.nodes:

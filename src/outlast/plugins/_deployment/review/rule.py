@@ -47,6 +47,7 @@ class RuleExample:
         replaces: The text that they replace. The default is ``good``. Without that, they are appended.
         given: Changes that both need first, each as a pattern of files, a text and its replacement.
         has_escapes: Whether ``bad`` spells bytes that cannot be seen as Python does, such as ``\\r``.
+        rto_s: The RTO with which both are reviewed.
     """
 
     cluster: str
@@ -56,6 +57,7 @@ class RuleExample:
     replaces: str = ""
     given: Sequence[tuple[str, str, str]] = ()
     has_escapes: bool = False
+    rto_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,11 +10,14 @@ from typing import Final
 
 from outlast.history._review import FileReviews, ReviewedCluster, ReviewItem
 from outlast.plugins._deployment._rules.reading import NO_MANAGER, UNREADABLE_FILE, check_rendered, check_used
+from outlast.plugins._deployment._rules.shared import SYNTAX
 from outlast.plugins._deployment.discovery.file_names import is_other_material
 from outlast.plugins._deployment.discovery.files import FoundFile
 from outlast.plugins._deployment.formats.settings import Edit, FileSetting
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.finding import OperatorManifests
 from outlast.plugins._deployment.review.engine import check_deployment, item_of
 from outlast.plugins._deployment.review.ignoring import ignore_comments
 from outlast.plugins._deployment.review.rule import Problem
@@ -60,46 +63,70 @@ def review_files(
 
 
 def review_clusters(
-    paths: Sequence[str], ignore: Collection[str] = (), cluster: str | None = None
+    paths: Sequence[str], ignore: Collection[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews:
     """Return the review of each cluster in some files, or of the named one. Raises ConfigError.
 
     Args:
         ignore: The rules whose findings the user has turned off.
+        rto_s: The downtime against which the waits in an operator's manifests are judged.
     """
-    return review_found(find_clusters(paths), ignore, cluster)
+    return review_found(find_clusters(paths).with_manifests(), ignore, cluster, rto_s)
 
 
 def review_found(
-    found: UserClusters, ignore: Collection[str] = (), cluster: str | None = None
+    found: UserClusters, ignore: Collection[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews:
     """Return the same for files that are grouped already. Raises ConfigError."""
     clusters: list[ReviewedCluster] = []
     items: list[ReviewItem] = []
     in_comments: set[ReviewItem] = set()
-    for subject in subjects_of(found, cluster):
-        findings = findings_in(subject, found, is_only=len(found.clusters) == 1)
-        name = subject.name if isinstance(subject, UserCluster) else ""
+    manifests = found.manifests
+    operated = found.operated(cluster)
+    is_only_operated = bool(cluster and operated)
+    for subject in (*(() if is_only_operated else subjects_of(found, cluster)), *operated):
+        if isinstance(subject, OperatedCluster):
+            findings = findings_in_manifest(subject, rto_s)
+            clusters.append(
+                ReviewedCluster(name=subject.name, files=tuple(subject.files), outage_limit_s=None)
+            )
+        else:
+            findings = findings_in(subject, found, is_only=len(found.clusters) == 1)
+        name = "" if isinstance(subject, FoundFile) else subject.name
         items += [replace(item, cluster=name) for item in findings.fixes]
         in_comments |= {replace(item, cluster=name) for item in findings.ignored_by_comments()}
         if isinstance(subject, UserCluster):
             clusters.append(_summary(subject, findings.deployment))
-    if not found.clusters:
+    if not found.clusters and not manifests.files:
         nowhere = Problem(FileSetting("", found.arguments[0]))
         items.append(item_of(NO_MANAGER, nowhere, Deployment(Stack(""))))
     if cluster is None:
+        items += _syntax_errors(manifests)
         rest = Deployment(Stack(""), unreviewable=unreviewable_beside(found))
         items += [item_of(check_rendered.rule, problem, rest) for problem in check_rendered.find(rest)]
-    if found.clusters:
+    if found.clusters and not is_only_operated:
         reported = {item.file for item in items} | {file for reviewed in clusters for file in reviewed.files}
-        items += _unused_arguments(found, cluster, reported)
-    items.sort(key=_order)
+        items += _unused_arguments(found, cluster, reported | manifests.files)
+    items.sort(key=review_order)
     return FileReviews(
         clusters=tuple(clusters),
         items=tuple(item for item in items if item.rule not in ignore and item not in in_comments),
         ignored_by_option=tuple(item for item in items if item.rule in ignore and item not in in_comments),
         ignored_by_comment=tuple(item for item in items if item in in_comments),
+        has_manifests=bool(operated),
     )
+
+
+def findings_in_manifest(cluster: OperatedCluster, rto_s: float | None) -> DeploymentFindings:
+    """Review a cluster that an operator runs."""
+    deployment = Deployment(Stack(cluster.values.resource.file), operated=replace(cluster, rto_s=rto_s))
+    return DeploymentFindings(deployment, check_deployment(deployment))
+
+
+def _syntax_errors(manifests: OperatorManifests) -> Iterator[ReviewItem]:
+    for error in manifests.errors:
+        problem = Problem(FileSetting("", error.file or "", error.line), {"reason": error.reason})
+        yield item_of(SYNTAX, problem, Deployment(Stack("")))
 
 
 def _unused_arguments(
@@ -188,6 +215,7 @@ def _outage_limit_s(deployment: Deployment) -> float | None:
         return None
 
 
-def _order(item: ReviewItem) -> tuple[object, ...]:
+def review_order(item: ReviewItem) -> tuple[bool, int, str, int, str, str]:
+    """Return the key that sorts errors first and trade-offs last."""
     severity = _SEVERITIES.index(item.severity)
     return item.is_trade_off, severity, item.file, item.line or 0, item.summary, item.cluster

@@ -7,6 +7,7 @@ from typing import Final
 
 from outlast.plugins._deployment._rules.shared import LISTEN_ADDRESS, SYNTAX
 from outlast.plugins._deployment.formats.conf import has_placeholder
+from outlast.plugins._deployment.formats.settings import MANIFEST
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.parameter_types import is_newer_than_table, parameter_types
 from outlast.plugins._deployment.model.parameters import ServerParameters
@@ -84,6 +85,8 @@ def check_values(deployment: Deployment) -> Iterator[Problem]:
                 effect = "Patroni drops or adjusts such a value, or else the server does not start."
                 if at.kind == "postgresql":
                     effect = "The server does not start with it."
+                elif at.kind == MANIFEST:
+                    effect = "The operator rejects or drops such a value, or else the server does not start."
                 yield Problem(at, {"expected": expected, "effect": effect}, is_certain=is_certain)
 
 

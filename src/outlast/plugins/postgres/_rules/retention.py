@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from outlast.plugins._deployment._rules.shared import SLOTS_UNLIMITED
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.parameters import ServerParameters
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
@@ -13,24 +14,7 @@ _SLOT_LIMIT_SINCE: Final = 13
 _LOGICAL: Final = ("postgresql.conf", "wal_level = replica", "wal_level = logical")
 
 
-@ReviewRule(
-    name="slots-unlimited",
-    title="The cluster's slots keep WAL without a limit",
-    severity="warning",
-    summary="max_slot_wal_keep_size is not set, so a stalled standby or subscriber can fill the primary's disk",
-    consequence="Its slot keeps all WAL until the primary stops (drill wal-disk-fills).",
-    correction="Set it to as much as the WAL disk can spare.",
-    cost="A standby or subscriber that falls further behind must be set up again.",
-    source="PostgreSQL manual, max_slot_wal_keep_size; patroni#1732 and #1941",
-    example=RuleExample(
-        cluster="repmgr",
-        files="postgresql.conf",
-        bad="# max_slot_wal_keep_size = -1",
-        good="max_slot_wal_keep_size = 20GB",
-        given=[_LOGICAL],
-    ),
-    is_trade_off=True,
-)
+@SLOTS_UNLIMITED
 def check_default_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     """Patroni keeps the slot of a member that runs but does not stream. The rule no-slot-limit reports a stated -1."""
     has_slots = any(node.dynamic.uses_slots for node in deployment.patroni.nodes) or any(

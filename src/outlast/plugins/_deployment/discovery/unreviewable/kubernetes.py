@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from outlast.config.formats.templates import placeholder_in
 from outlast.plugins._deployment.discovery.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
@@ -21,17 +22,12 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import (
     attach_step,
     print_command,
     translation_step,
-    unused_name,
 )
+from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.kinds import cluster_type_in
 
-_CLOUDNATIVE: Final = "CloudNativePG"
-_OPERATORS: Final = {
-    "Zalando's operator": (r"acid\.zalan\.do/", "postgresql"),
-    "Crunchy's operator": (r"postgres-operator\.crunchydata\.com/", "PostgresCluster"),
-    "Percona's operator": (r"pgv?2?\.percona\.com/", "PerconaPGCluster"),
-    _CLOUDNATIVE: (r"postgresql\.(?:cnpg|k8s\.enterprisedb)\.io/", "Cluster"),
-}
-"""The API group and the kind of each operator's cluster."""
+_CLOUDNATIVE_CHART: Final = r"""^[ \t-]+chart:[ \t]*["']?cluster["']?[ \t]*$"""
 _WORKLOAD: Final = re.compile(r"""^kind:[ \t]*["']?(StatefulSet|Deployment|Pod)\b""", re.MULTILINE)
 _NAME: Final = r"""[ \t]*(?:&\S+[ \t]+)?["']?([a-z0-9][a-z0-9.-]*)["']?[ \t]*(?:#.*)?$"""
 _SCOPE: Final = re.compile(rf"name:[ \t]*(?:PATRONI_)?SCOPE\s+value:{_NAME}", re.MULTILINE)
@@ -50,8 +46,9 @@ def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
         if len(charts) == TRIALS_MAX:
             break
     yield from charts
-    outside = [file for file in repository.of("manifest", "values") if file not in in_charts]
-    relevant = [file for file in outside if file.mentions or "postgres" in file.text.lower()]
+    outside = [file for file in repository.of("manifest", "values", "template") if file not in in_charts]
+    outside = [file for file in outside if file.role != "template" or _operator_of(file)]
+    relevant = [file for file in outside if file.mentions or re.search("(?i)postgres|cloudnative", file.text)]
     for file in [file for file in relevant if _operator_of(file) or _has_values(file)][:TRIALS_MAX]:
         if found := _release(file):
             yield found
@@ -62,35 +59,40 @@ def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
 
 def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewable | None:
     directory = chart.path.parent
-    operator, manager = next(filter(None, map(_operator_of, files)), ""), manager_of(files)
-    values = next((file for file in files if file.path == directory / "values.yaml"), None)
-    step = translation_step(values.path) if values and "postgres" in values.text.lower() else None
-    if not step and not operator and not manager:
-        return None
-    if not step and operator not in ("", _CLOUDNATIVE):
-        rendered = unused_name("rendered", ".yaml")
-        command = f"helm template {argument(directory)} > {rendered} && outlast assess {rendered}"
+    if operator := next(filter(None, map(_operator_of, files)), None):
+        command = f"helm template {argument(directory)} | {REVIEW_INPUT}"
         if chart.has(r"^dependencies:") and not (directory / "charts").is_dir():
             # helm template --dependency-update would print its progress into the manifest.
             command = f"helm dependency build {argument(directory)} && {command}"
-        step = NextStep("to test a translation of its output in a lab", command)
-    if not step and not operator and manager != PATRONI:
+        rendering = NextStep("to review its output", command)
+        return Unreviewable("helm", chart.path, f"a Helm chart for {operator.OPERATOR}", rendering)
+    manager = manager_of(files)
+    values = next((file for file in files if file.path == directory / "values.yaml"), None)
+    step = translation_step(values.path) if values and "postgres" in values.text.lower() else None
+    if not step and not manager:
+        return None
+    if not step and manager != PATRONI:
         command = print_command(manager, values.text if values else "", (file.text for file in files))
         purpose = (
             f"to review {manager}'s file once the chart is installed, with one of its pods in place of POD"
         )
         step = NextStep(purpose, f"kubectl exec POD -- {command} | {REVIEW_INPUT}")
-    summary = f"a Helm chart for {operator or manager or 'PostgreSQL'}"
-    return Unreviewable("helm", chart.path, summary, step or _attach_step("", "", operator))
+    summary = f"a Helm chart for {manager or 'PostgreSQL'}"
+    return Unreviewable("helm", chart.path, summary, step or _attach_step("", ""))
 
 
 def _release(file: RepositoryFile) -> Unreviewable | None:
     """Describe an operator's resource, or a chart's values. Return None for the values of an unrelated chart."""
-    step = translation_step(file.path)
     if operator := _operator_of(file):
-        document = next(text for text in _documents(file) if _operator_in(text))
-        step = step or _attach_step(_metadata(document, "namespace"), _metadata(document, "name"), operator)
-        return Unreviewable("operator", file.path, f"a cluster of {operator}", step)
+        summary = f"a cluster of {operator.OPERATOR}"
+        if file.role == "template" or placeholder_in(file.text):
+            return Unreviewable("operator", file.path, f"a template of {summary}", _live_step(operator))
+        review = NextStep("to review it", f"outlast assess {argument(file.path)} --review-only")
+        return Unreviewable("operator", file.path, summary, translation_step(file.path) or review)
+    if file.has(_CLOUDNATIVE_CHART) and file.has("cloudnative-pg|cnpg"):
+        summary = "a release of CloudNativePG's chart for a cluster"
+        return Unreviewable("helm", file.path, summary, _live_step(CloudNativeCluster))
+    step = translation_step(file.path)
     manager = manager_of([file])
     if not step and not manager:
         return None
@@ -124,16 +126,16 @@ def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterat
         return
 
 
-def _attach_step(namespace: str, name: str, operator: str = "") -> NextStep:
-    has_lab = operator != _CLOUDNATIVE  # no lab can run that operator
-    purpose = f"to {'test a copy of its settings' if has_lab else 'check it'} once it is running"
+def _live_step(operator: type[OperatedCluster]) -> NextStep:
+    command = f"kubectl get {operator.LIVE_RESOURCES} -A -o yaml | {REVIEW_INPUT}"
+    return NextStep("to review the resources once they are applied", command)
+
+
+def _attach_step(namespace: str, name: str) -> NextStep:
+    purpose = "to test a copy of its settings once it is running"
     if missing := [word for word, known in (("NAMESPACE", namespace), ("CLUSTER", name)) if not known]:
         purpose += f", with your own {' and '.join(missing)}"
-    return attach_step(
-        f"k8s://{namespace or 'NAMESPACE'}/{name or 'CLUSTER'}",
-        purpose,
-        then="assess" if has_lab else "doctor --lab",
-    )
+    return attach_step(f"k8s://{namespace or 'NAMESPACE'}/{name or 'CLUSTER'}", purpose)
 
 
 def _has_values(file: RepositoryFile) -> bool:
@@ -144,18 +146,10 @@ def _documents(file: RepositoryFile) -> list[str]:
     return re.split(r"(?m)^---.*$", file.text)
 
 
-def _operator_of(file: RepositoryFile) -> str:
-    if file.role != "manifest":
-        return ""
-    return next(filter(None, map(_operator_in, _documents(file))), "")
-
-
-def _operator_in(document: str) -> str:
-    for operator, (group, kind) in _OPERATORS.items():
-        patterns = (rf"""^apiVersion:[ \t]*["']?{group}""", rf"""^kind:[ \t]*["']?{kind}\b""")
-        if all(re.search(pattern, document, re.MULTILINE) for pattern in patterns):
-            return operator
-    return ""
+def _operator_of(file: RepositoryFile) -> type[OperatedCluster] | None:
+    if file.role not in ("manifest", "template"):
+        return None
+    return next(filter(None, map(cluster_type_in, _documents(file))), None)
 
 
 def _metadata(document: str, key: str) -> str:

@@ -15,6 +15,7 @@ from outlast.plugins._deployment.discovery.unreviewable.result import NextStep, 
 from outlast.plugins._deployment.discovery.unreviewable.steps import (
     REVIEW_INPUT,
     argument,
+    attach_step,
     collect_step,
     print_command,
     translation_step,
@@ -93,4 +94,10 @@ def last_resort(repository: RepositoryFiles) -> Unreviewable:
             what = "a document" if file.role == "document" else "a file"
             summary = f"only {what} that mentions {file.mentions[0]}"
             return Unreviewable("mention", file.path, summary, step, holds_settings=False)
+    if repository.of("manifest"):
+        summary = "only manifests without a cluster of CloudNativePG, or of Zalando's, Crunchy's or Percona's operator"
+        step = attach_step(
+            "k8s://NAMESPACE/CLUSTER", "to test a running cluster, with your own NAMESPACE and CLUSTER"
+        )
+        return Unreviewable("nothing", None, summary, step, holds_settings=False)
     return Unreviewable("nothing", None, "nothing about a PostgreSQL cluster", step, holds_settings=False)

@@ -94,15 +94,10 @@ def vagrant_step(vagrantfile: Path) -> NextStep:
     )
 
 
-def attach_step(target: str, purpose: str, then: str = "assess") -> NextStep:
-    """Return the step that attaches a running cluster.
-
-    Args:
-        target: The arguments of ``outlast attach``.
-        then: The command that gets the attached cluster's name.
-    """
+def attach_step(target: str, purpose: str) -> NextStep:
+    """Return the step that attaches a running cluster. target: the arguments of ``outlast attach``."""
     name = unused_name("running", ".yaml").removesuffix(".yaml")
-    return NextStep(purpose, f"outlast attach {target} --name {name} && outlast {then} {name}")
+    return NextStep(purpose, f"outlast attach {target} --name {name} && outlast assess {name}")
 
 
 def print_command(manager: str, image: str, texts: Iterable[str]) -> str:

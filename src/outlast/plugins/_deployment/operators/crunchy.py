@@ -1,0 +1,188 @@
+"""A cluster of Crunchy's operator, or of Percona's, which is derived from it.
+
+The defaults are those of internal/patroni/config.go and internal/controller/postgrescluster in both.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import ClassVar, Final
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
+from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.operators.cluster import StatedNumber, WalArchive
+from outlast.plugins._deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
+from outlast.plugins._deployment.operators.placement import NODE_KEY, ZONE_KEY, PodSpread
+from outlast.plugins._deployment.operators.resource import ResourceValues
+
+_PGBACKREST: Final = ("spec", "backups", "pgbackrest")
+_BUCKETS: Final = {"s3": "bucket", "gcs": "bucket", "azure": "container"}
+
+
+class CrunchyCluster(PatroniOperatedCluster):
+    """A ``PostgresCluster``."""
+
+    OPERATOR = "Crunchy's operator"
+    LIVE_RESOURCES = "postgresclusters"
+    DYNAMIC = ("spec", "patroni", "dynamicConfiguration")
+    PARAMETERS = (("spec", "config", "parameters"), (*DYNAMIC, "postgresql", "parameters"))
+    TIMING: ClassVar[dict[str, Path]] = {
+        "ttl": ("spec", "patroni", "leaderLeaseDurationSeconds"),
+        "loop_wait": ("spec", "patroni", "syncPeriodSeconds"),
+        "retry_timeout": (*DYNAMIC, "retry_timeout"),
+    }
+    KEY_SECTIONS: ClassVar[Mapping[str, Path]] = dict.fromkeys(SYNCHRONOUS_KEYS, DYNAMIC)
+    ADVICE: ClassVar[Mapping[str, str]] = {
+        "synchronous": "set spec.patroni.dynamicConfiguration.synchronous_mode to true",
+        "insist": "set spec.patroni.dynamicConfiguration.synchronous_mode_strict to true",
+        "spread": f"Give each set of instances a required podAntiAffinity for {NODE_KEY}",
+        "budget": "Put several replicas in one set of instances, with minAvailable 1 or more",
+        "drain": "Keep minAvailable below replicas",
+        "backup": "Add a repository with schedules to spec.backups.pgbackrest",
+        "schedule": "Give a repository schedules and a retention",
+        "archive": "Give each cluster its own path in spec.backups.pgbackrest.global, such as repo1-path",
+    }
+
+    @staticmethod
+    def is_complete(data: Mapping[str, JsonValue]) -> bool:
+        """The definition requires these."""
+        return data.keys() >= {"instances", "postgresVersion"}
+
+    @property
+    def related(self) -> Sequence[ResourceValues]:
+        """One resource holds everything."""
+        return ()
+
+    def _replicas(self) -> dict[Path, int]:
+        """Return the number of servers in each set of instances."""
+        sets = self.values.entries("spec", "instances")
+        return {path: self.values.integer(*path, "replicas", default=1) for path in sets}
+
+    @property
+    def instances(self) -> StatedNumber:
+        """The sum over all sets."""
+        replicas = self._replicas()
+        return StatedNumber(self.values.place("spec", "instances", 0, "replicas"), sum(replicas.values()))
+
+    @property
+    def is_replica(self) -> bool:
+        """``spec.standby``, whose ``enabled`` is true by default."""
+        return self.values.has("spec", "standby") and self.values.switch(
+            "spec", "standby", "enabled", default=True
+        )
+
+    @property
+    def failsafe_mode(self) -> FileSetting:
+        """Off by default."""
+        return self.dynamic("failsafe_mode")
+
+    @property
+    def spread(self) -> PodSpread:
+        """By default, the operator prefers different nodes and zones. The set with the weakest rules counts."""
+        values = self.values
+        has_default = not values.switch("spec", "disableDefaultPodScheduling", default=False)
+        replicas = self._replicas()
+        spreads = []
+        for path, count in replicas.items():
+            spread = PodSpread(
+                values.place(*path, "affinity"), preferred={NODE_KEY, ZONE_KEY} if has_default else set()
+            )
+            spread.add_anti_affinity(values, (*path, "affinity", "podAntiAffinity"))
+            spread.add_constraints(values, (*path, "topologySpreadConstraints"))
+            if count == 1 and values.has(*path, "affinity", "nodeAffinity"):  # each set has its own place
+                spread.required |= {NODE_KEY, ZONE_KEY}
+            spreads.append(spread)
+        return min(spreads, key=lambda spread: (len(spread.required), len(spread.preferred)))
+
+    def _budgets(self) -> Iterator[tuple[FileSetting, int, int]]:
+        """Yield each set's setting, how many of its pods must stay, and how many it has."""
+        for path, count in self._replicas().items():
+            stated = self.values.at(*path, "minAvailable")
+            if stated.text.endswith("%"):
+                yield stated, math.ceil((parse_int(stated.text[:-1]) or 0) * count / 100), count
+            else:
+                yield stated, stated.number(int(count > 1)), count
+
+    @property
+    def missing_budget(self) -> FileSetting | None:
+        """A set with one replica gets no budget by default."""
+        budgets = list(self._budgets())
+        return None if any(staying for _, staying, _ in budgets) else budgets[0][0]
+
+    @property
+    def blocking_budget(self) -> FileSetting | None:
+        """``minAvailable``, if it leaves no pod to evict."""
+        return next((at for at, staying, count in self._budgets() if staying >= count > 0), None)
+
+    def poolers(self) -> Iterator[StatedNumber]:
+        """PgBouncer has one pod by default."""
+        path = ("spec", "proxy", "pgBouncer", "replicas")
+        if self.values.has(*path[:-1]):
+            yield StatedNumber(self.values.at(*path), self.values.integer(*path, default=1))
+
+    @property
+    def stalled_primary_wait(self) -> StatedNumber:
+        """How long Patroni lets a crashed primary recover."""
+        current = self.dynamic("primary_start_timeout")
+        stated = current or self.dynamic("master_start_timeout") or current
+        return StatedNumber(stated, stated.number(300))
+
+    @property
+    def uses_slots(self) -> bool:
+        """The operator turns them off by default."""
+        return bool(parse_bool(self.dynamic("postgresql", "use_slots").value))
+
+    def wal_volumes(self) -> Iterator[StatedNumber]:
+        """``walVolumeClaimSpec``, or else ``dataVolumeClaimSpec``."""
+        for path in self.values.entries("spec", "instances"):
+            claim = (
+                "walVolumeClaimSpec"
+                if self.values.has(*path, "walVolumeClaimSpec")
+                else "dataVolumeClaimSpec"
+            )
+            size = (*path, claim, "resources", "requests", "storage")
+            if size_bytes := self.values.size_bytes(*size):
+                yield StatedNumber(self.values.at(*size), size_bytes)
+
+    def _repositories(self) -> list[Path]:
+        is_enabled = self.values.switch("spec", "backups", "enabled", default=True)  # only Percona's has this
+        return self.values.entries(*_PGBACKREST, "repos") if is_enabled else []
+
+    @property
+    def missing_backup(self) -> FileSetting | None:
+        """``spec.backups``."""
+        return None if self._repositories() else self.values.place("spec", "backups")
+
+    @property
+    def unscheduled_archive(self) -> FileSetting | None:
+        """The operator takes only a first backup by itself."""
+        repositories = self._repositories()
+        if not repositories or any(self.values.has(*path, "schedules") for path in repositories):
+            return None
+        return self.values.place(*_PGBACKREST, "repos")
+
+    def archives(self) -> Iterator[WalArchive]:
+        """Every cluster has the stanza ``db``, so only the path tells them apart."""
+        values = self.values
+        if self.is_replica:  # it reads the archive of the cluster that it follows
+            return
+        for repository in self._repositories():
+            for kind, key in _BUCKETS.items():
+                if not values.has(*repository, kind):
+                    continue
+                name = values.at(*repository, "name").text
+                path = values.at(*_PGBACKREST, "global", f"{name}-path")
+                directory = path.text.strip("/") if path else f"pgbackrest/{name}"
+                bucket, endpoint = (values.at(*repository, kind, field).text for field in (key, "endpoint"))
+                yield WalArchive(path, (f"{kind}://{bucket}/{directory}", endpoint))
+
+
+class PerconaCluster(CrunchyCluster):
+    """A ``PerconaPGCluster``, of version 2 or later."""
+
+    OPERATOR = "Percona's operator"
+    LIVE_RESOURCES = "perconapgclusters"

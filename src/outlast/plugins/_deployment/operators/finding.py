@@ -1,0 +1,189 @@
+"""Finds the operators' clusters among some files, and names them."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins._deployment.discovery.walk import FileListing
+from outlast.plugins._deployment.formats.manifests import (
+    ManifestDocument,
+    ManifestResource,
+    documents_in,
+    resources_of,
+)
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.files import manifest_paths, read_manifest
+from outlast.plugins._deployment.operators.kinds import (
+    CLUSTER_TYPES,
+    GROUPS,
+    ZALANDO_OPTIONS,
+    cluster_type_in,
+    is_reviewed,
+)
+from outlast.plugins._deployment.operators.overlays import DEPLOYER_WORDS, KUSTOMIZATION_NAMES, OverlayGraph
+from outlast.plugins._deployment.operators.resource import ResourceValues
+
+_WORDS: Final = (*GROUPS, *ZALANDO_OPTIONS)
+_STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()|#@", re.MULTILINE)
+"""A line of a template that decides which other lines exist."""
+_STATEMENT_IN_COMMENT: Final = re.compile(r"#@ |#@[a-z]+/|#% ")
+"""Those of ytt and makejinja, which YAML would skip."""
+_EXPRESSION: Final = re.compile(r"\$?\{\{.{0,300}?\}\}|\$\{[^{}\n]{0,300}\}|#\{.{0,300}?\}#|<%=.{0,300}?%>")
+_MASK: Final = "$unrendered"
+
+
+@dataclass(slots=True)
+class OperatorManifests:
+    """What some files hold for the operators.
+
+    Attributes:
+        errors: The syntax error in each document of a cluster that is not a template.
+        files: The files that were read in full, and that have a resource of an operator.
+    """
+
+    clusters: list[OperatedCluster] = field(default_factory=list)
+    errors: list[ConfigError] = field(default_factory=list)
+    files: set[str] = field(default_factory=set)
+
+    def named(self, name: str) -> list[OperatedCluster]:
+        """Return the cluster that has a name, or else all whose resource has it."""
+        exact = [cluster for cluster in self.clusters if cluster.name == name]
+        return exact or [cluster for cluster in self.clusters if cluster.values.resource.name == name]
+
+
+def find_manifests(listing: FileListing, taken_names: Collection[str] = ()) -> OperatorManifests:
+    """Return the clusters in the user's files. The kustomization beside a file that the user named counts too."""
+    paths = list(manifest_paths(listing.loose))
+    named = [Path(file.path) for file in listing.loose if not file.root]
+    paths += [str(file.with_name(name)) for file in named for name in KUSTOMIZATION_NAMES]
+    sources = [
+        source
+        for source in map(read_manifest, dict.fromkeys(paths))
+        if source
+        and (
+            source.file.endswith(KUSTOMIZATION_NAMES)
+            or any(word in source.text for word in (*_WORDS, *DEPLOYER_WORDS))
+        )
+    ]
+    return manifests_in(sources, taken_names, is_alone=len(named) == len(listing.loose))
+
+
+def manifests_in(
+    sources: Sequence[Source], taken_names: Collection[str] = (), *, is_alone: bool = True
+) -> OperatorManifests:
+    """Return the clusters in some texts.
+
+    Args:
+        taken_names: Those of the other clusters in the user's files.
+        is_alone: Whether the texts may be only some of the files that belong together.
+    """
+    found, unread = OperatorManifests(), list[ManifestDocument]()
+    resources = [resource for source in sources for resource in _resources(source, found.errors, unread)]
+    found.files = {resource.file for resource in resources} | {error.file or "" for error in found.errors}
+    found.files -= {document.file for document in unread}
+    if not any((resource.group, resource.kind) in CLUSTER_TYPES for resource in resources):
+        return found
+    values = _with_overlays(resources, OverlayGraph(sources))
+    texts, unread_text = {source.file: source for source in sources}, "".join(part.text for part in unread)
+    for own in values:
+        if cluster_type := CLUSTER_TYPES.get((own.resource.group, own.resource.kind)):
+            found.clusters.append(cluster_type(own, values, texts, unread_text, is_alone))
+    for cluster, name in zip(found.clusters, _names(found.clusters, taken_names), strict=True):
+        cluster.name = name
+        cluster.others = [other for other in found.clusters if other is not cluster]
+    found.clusters.sort(key=lambda cluster: cluster.name)
+    return found
+
+
+def _resources(
+    source: Source, errors: list[ConfigError], unread: list[ManifestDocument]
+) -> Iterator[ManifestResource]:
+    """Yield a file's resources for the operators. Add to the lists what cannot be read."""
+    for document in documents_in(source):
+        if not any(word in document.text for word in _WORDS):
+            continue
+        if _is_chart_template(document):
+            unread.append(document)
+            continue
+        try:
+            yield from filter(is_reviewed, _parsed(document))
+        except ConfigError as error:
+            if _STATEMENT.search(document.text) or re.search(r"\{\{|\[\[|<<\s*\w|\$[({]", document.text):
+                unread.append(document)
+            elif cluster_type_in(document.text):
+                errors.append(error)
+
+
+def _is_chart_template(document: ManifestDocument) -> bool:
+    if "{{" not in document.text:
+        return False
+    directories = (parent for parent in Path(document.file).absolute().parents if parent.name == "templates")
+    return any(directory.with_name("Chart.yaml").exists() for directory in directories)
+
+
+def _parsed(document: ManifestDocument) -> list[ManifestResource]:
+    """A template that only fills in values parses once those are masked. Raises ConfigError."""
+    if _STATEMENT_IN_COMMENT.search(document.text):
+        raise ConfigError("this is a template", file=document.file, line=document.line)
+    if "#{" not in document.text:
+        try:
+            return resources_of(document)
+        except ConfigError:
+            if _STATEMENT.search(document.text):
+                raise
+    return resources_of(replace(document, text=_EXPRESSION.sub(_MASK, document.text)))
+
+
+def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -> list[ResourceValues]:
+    """A patch is left out if the files have a whole resource of its kind, for which it then counts."""
+    values = [
+        ResourceValues(
+            resource,
+            graph.changes_of(resource),
+            graph.deploying(resource.file),
+            is_fragment=graph.is_patch(resource.file) or not _is_complete(resource),
+            is_left_out=graph.is_left_out(resource.file),
+        )
+        for resource in resources
+    ]
+    whole = {own.resource.kind for own in values if not own.is_fragment}
+    return [own for own in values if not (graph.is_patch(own.resource.file) and own.resource.kind in whole)]
+
+
+def _is_complete(resource: ManifestResource) -> bool:
+    cluster_type, spec = CLUSTER_TYPES.get((resource.group, resource.kind)), resource.get("spec")
+    return cluster_type is None or (isinstance(spec, dict) and cluster_type.is_complete(spec))
+
+
+def _names(clusters: Sequence[OperatedCluster], taken: Collection[str]) -> list[str]:
+    """Qualify a name that repeats by its namespace, or else its directory, its file, or its line."""
+    resources = [cluster.values.resource for cluster in clusters]
+    bases = [re.sub(r"[^\w.-]+", "-", resource.name).strip("-") or "cluster" for resource in resources]
+    names = []
+    for base, resource in zip(bases, resources, strict=True):
+        rivals = [other for name, other in zip(bases, resources, strict=True) if name == base]
+        top = os.path.commonpath([Path(rival.file).absolute().parent for rival in rivals])
+        candidates = [_qualifiers(rival, top) for rival in rivals]
+        counts = Counter(qualifier for own in candidates for qualifier in enumerate(own))
+        for level, qualifier in enumerate(_qualifiers(resource, top)):
+            name = f"{qualifier}/{base}".lstrip("/")
+            if counts[level, qualifier] == 1 and name not in (*taken, *names):
+                break
+        names.append(name)
+    return names
+
+
+def _qualifiers(resource: ManifestResource, top: str) -> list[str]:
+    path = Path(os.path.relpath(resource.file, top))
+    namespace = resource.namespace if re.fullmatch(r"[\w-]+", resource.namespace) else ""
+    parts = path.parent.parts
+    directories = ["/".join(some) for some in (parts[:1], parts[-1:], parts)]
+    return ["", namespace, *directories, str(path.with_name(path.stem)), f"{path}:{resource.line_of()}"]

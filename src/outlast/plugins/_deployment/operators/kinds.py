@@ -1,0 +1,46 @@
+"""The resources that the review reads."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.plugins._deployment.formats.manifests import ManifestResource
+from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.crunchy import CrunchyCluster, PerconaCluster
+from outlast.plugins._deployment.operators.zalando import ZalandoCluster
+
+CLUSTER_TYPES: Final[Mapping[tuple[str, str], type[OperatedCluster]]] = {
+    ("postgresql.cnpg.io", "Cluster"): CloudNativeCluster,
+    ("postgresql.k8s.enterprisedb.io", "Cluster"): CloudNativeCluster,
+    ("acid.zalan.do", "postgresql"): ZalandoCluster,
+    ("postgres-operator.crunchydata.com", "PostgresCluster"): CrunchyCluster,
+    ("pgv2.percona.com", "PerconaPGCluster"): PerconaCluster,
+}
+"""By API group and kind."""
+GROUPS: Final = (*(group for group, _ in CLUSTER_TYPES), "barmancloud.cnpg.io")
+ZALANDO_OPTIONS: Final = ("enable_pod_antiaffinity", "pod_role_label", "cluster_name_label")
+"""A ConfigMap with one of these keys configures Zalando's operator."""
+_COMPANIONS: Final = ("Pooler", "ScheduledBackup", "ObjectStore", "OperatorConfiguration")
+
+
+def is_reviewed(resource: ManifestResource) -> bool:
+    """Return whether a resource is a cluster, or belongs to one."""
+    if resource.kind == "ConfigMap":
+        return any(resource.get("data", key) is not None for key in ZALANDO_OPTIONS)
+    is_companion = resource.group in GROUPS and resource.kind in _COMPANIONS
+    return is_companion or (resource.group, resource.kind) in CLUSTER_TYPES
+
+
+def cluster_type_in(document: str) -> type[OperatedCluster] | None:
+    """Return the type of the cluster that a document starts, even if it is a template or does not parse."""
+    for (group, kind), cluster_type in CLUSTER_TYPES.items():
+        patterns = (
+            rf"""^"?apiVersion"?:[ \t]*["']?{re.escape(group)}/""",
+            rf"""^"?kind"?:[ \t]*["']?{kind}\b""",
+        )
+        if group in document and all(re.search(pattern, document, re.MULTILINE) for pattern in patterns):
+            return cluster_type
+    return None

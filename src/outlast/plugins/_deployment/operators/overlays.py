@@ -1,0 +1,215 @@
+"""Finds the kustomizations of Kustomize, Flux and Argo CD that deploy a file, and what they may change in it."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.manifests import ManifestResource, data_of, documents_in
+from outlast.plugins._deployment.operators.files import read_manifest
+from outlast.plugins._deployment.operators.patches import (
+    EVERYTHING,
+    OverlayPatch,
+    listed,
+    patch_files,
+    patches_of,
+)
+from outlast.plugins._deployment.operators.resource import ResourceChange, UnknownCause, has_placeholder
+
+KUSTOMIZATION_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+DEPLOYER_WORDS: Final = ("kustomize.toolkit.fluxcd.io", "argoproj.io")
+"""A file without one of these has no overlay, unless it is a kustomization by its name."""
+
+
+@dataclass(eq=False)
+class _Overlay:
+    """A kustomization.
+
+    Attributes:
+        directory: The absolute path to which its own paths are relative.
+        contents: The absolute paths of the files and directories that it deploys, or None if they are not known.
+    """
+
+    file: str
+    section: Mapping[str, Any]
+    directory: Path
+    contents: list[Path] | None
+    is_component: bool = False
+    is_renderable: bool = False
+    has_unread_part: bool = False
+    users: list[_Overlay] = field(default_factory=list)
+
+    @cached_property
+    def patches(self) -> list[OverlayPatch]:
+        own = list(patches_of(self.section, partial(_text_in, self.directory)))
+        return [*own, OverlayPatch({}, EVERYTHING)] if self.has_unread_part else own
+
+
+def _text_in(directory: Path, name: str) -> str | None:
+    source = read_manifest(str(directory / name))
+    return source.text if source else None
+
+
+def _absolute(path: Path | str) -> Path:
+    return Path(os.path.abspath(path))  # noqa: PTH100 - links are not followed
+
+
+class OverlayGraph:
+    """The overlays in some files. One whose contents are not known may change any resource."""
+
+    def __init__(self, sources: Iterable[Source]) -> None:
+        self._by_directory: dict[Path, _Overlay] = {}
+        self._overlays: list[_Overlay] = []
+        self._listing: dict[Path, list[_Overlay]] = defaultdict(list)
+        for source in sources:
+            self._add(source)
+        for overlay in self._overlays:  # grows with the components that are outside the user's arguments
+            self._link(overlay)
+        self._patch_files = {
+            _absolute(overlay.directory / name)
+            for overlay in self._overlays
+            for name in patch_files(overlay.section)
+        }
+
+    def is_patch(self, file: str) -> bool:
+        """Return whether a kustomization uses a file as a patch."""
+        return _absolute(file) in self._patch_files
+
+    def is_left_out(self, file: str) -> bool:
+        """Return whether the kustomization beside a file omits it, and no other one lists it."""
+        path = _absolute(file)
+        return path.parent in self._by_directory and path not in self._listing
+
+    def deploying(self, file: str) -> frozenset[str]:
+        """Return the files of the overlays that deploy a file, directly or through others."""
+        return frozenset(overlay.file for overlay in self._above(file))
+
+    def changes_of(self, resource: ManifestResource) -> list[ResourceChange]:
+        """Return what the overlays may change in a resource."""
+        above = self._above(resource.file)
+        components = [part for part in self._overlays if part.is_component and self._is_used_by(part, above)]
+        unbounded = [overlay for overlay in self._overlays if overlay.contents is None]
+        return [
+            ResourceChange(path, self._cause(overlay, above))
+            for overlay in dict.fromkeys([*above, *components, *unbounded])
+            for patch in overlay.patches
+            if patch.selects(resource)
+            for path in patch.paths
+        ]
+
+    def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
+        """A component that nothing here uses is meant for resources that are not known."""
+        users = [component]
+        for user in users:  # grows while it is walked
+            users += [outer for outer in user.users if user.is_component and outer not in users]
+        return not component.users or any(user in overlays for user in users)
+
+    def _cause(self, overlay: _Overlay, above: list[_Overlay]) -> UnknownCause:
+        builds = [user for user in overlay.users if user in above] if overlay.is_component else [overlay]
+        directory = next((str(Path(build.file).parent) for build in builds if build.is_renderable), "")
+        return UnknownCause(f"{overlay.file} may change the value", directory)
+
+    def _above(self, file: str) -> list[_Overlay]:
+        path = _absolute(file)
+        found = list(self._listing.get(path, ()))
+        for (
+            directory
+        ) in path.parents:  # Flux and Argo CD take all files of a directory without a kustomization
+            if directory in self._by_directory:
+                break
+            found += self._listing.get(directory, ())
+        for overlay in found:  # grows while it is walked
+            found += [user for user in overlay.users if user not in found]
+        return found
+
+    def _add(self, source: Source) -> None:
+        directory = _absolute(source.file).parent
+        is_kustomization = Path(source.file).name in KUSTOMIZATION_NAMES
+        for document in documents_in(source):
+            if not is_kustomization and not any(word in document.text for word in DEPLOYER_WORDS):
+                continue
+            try:
+                data = data_of(document)
+            except ConfigError:
+                if is_kustomization:  # it is a template, which may deploy and change anything beside it
+                    self._overlays.append(
+                        _Overlay(source.file, {}, directory, [directory], has_unread_part=True)
+                    )
+                continue
+            if not isinstance(data, dict):
+                continue
+            if is_kustomization and "spec" not in data:
+                self._add_kustomization(source.file, data, directory)
+            else:
+                self._overlays += _deployers(source.file, data.get("spec"), directory)
+
+    def _add_kustomization(self, file: str, data: Mapping[str, Any], directory: Path) -> None:
+        names = [*listed(data.get("resources")), *listed(data.get("bases"))]
+        is_component = data.get("kind") == "Component"
+        contents = [_absolute(directory / str(name)) for name in names]
+        overlay = _Overlay(file, data, directory, contents, is_component, is_renderable=not is_component)
+        self._overlays.append(overlay)
+        self._by_directory[directory] = overlay
+
+    def _link(self, overlay: _Overlay) -> None:
+        for path in overlay.contents or ():
+            self._listing[path].append(overlay)
+            if inner := self._by_directory.get(path):
+                inner.users.append(overlay)
+        for name in map(str, listed(overlay.section.get("components"))):
+            if component := self._component(_absolute(overlay.directory / name)):
+                component.users.append(overlay)
+            elif overlay.contents is not None:
+                overlay.has_unread_part = True
+
+    def _component(self, directory: Path) -> _Overlay | None:
+        if directory not in self._by_directory:
+            for name in KUSTOMIZATION_NAMES:
+                if source := read_manifest(os.path.relpath(directory / name)):
+                    self._add(source)
+        return self._by_directory.get(directory)
+
+
+def _deployers(file: str, spec: Any, directory: Path) -> Iterator[_Overlay]:
+    """Yield the overlays in the spec of a Kustomization of Flux, or of an Application or an ApplicationSet."""
+    if not isinstance(spec, dict):
+        return
+    if "sourceRef" in spec:
+        yield _deployer(file, spec, spec.get("path", "."), directory)
+        yield from _passed_on(file, spec, directory)
+    for source in (spec.get("source"), *listed(spec.get("sources"))):
+        if isinstance(source, dict) and isinstance(source.get("kustomize"), dict):
+            yield _deployer(file, source["kustomize"], source.get("path", "."), directory)
+    if isinstance(template := spec.get("template"), dict):
+        yield from _deployers(file, template.get("spec"), directory)
+
+
+def _deployer(file: str, section: Mapping[str, Any], path: object, directory: Path) -> _Overlay:
+    """Its path starts at the root of a repository, which is one of the directories above its file."""
+    if has_placeholder(path):
+        return _Overlay(file, section, directory, None)
+    roots = (_absolute(root / str(path).lstrip("/")) for root in (directory, *directory.parents))
+    found = [root for root in roots if os.path.isdir(root)]  # noqa: PTH112 - it raises for no name
+    return _Overlay(file, section, found[0] if found else directory, found)
+
+
+def _passed_on(file: str, spec: Mapping[str, Any], directory: Path) -> Iterator[_Overlay]:
+    """Yield the patches that a Kustomization of Flux adds to other Kustomizations."""
+    for entry in listed(spec.get("patches")):
+        text = entry.get("patch") if isinstance(entry, dict) else None
+        if not isinstance(text, str) or "patches:" not in text:
+            continue
+        for document in documents_in(Source(file, text)):
+            try:
+                inner = data_of(document)
+            except ConfigError:
+                continue
+            if isinstance(inner, dict) and isinstance(inner.get("spec"), dict):
+                yield _Overlay(file, {"patches": inner["spec"].get("patches")}, directory, None)

@@ -1,0 +1,64 @@
+"""What the operators that run Patroni have in common."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from typing import ClassVar, Final
+
+from outlast.config.formats.base import Path
+from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
+from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
+from outlast.plugins._deployment.operators.cluster import (
+    FailoverWait,
+    OperatedCluster,
+    StatedNumber,
+    SynchronousCommits,
+)
+
+SYNCHRONOUS_KEYS: Final = ("synchronous_mode", "synchronous_mode_strict", "synchronous_node_count")
+
+
+class PatroniOperatedCluster(OperatedCluster):
+    """A cluster whose pods run Patroni, with Kubernetes as its DCS."""
+
+    DYNAMIC: ClassVar[Path]
+    """The section with Patroni's dynamic settings."""
+    TIMING: ClassVar[dict[str, Path]]
+    """Where ``ttl``, ``loop_wait`` and ``retry_timeout`` are."""
+
+    @property
+    @abstractmethod
+    def failsafe_mode(self) -> FileSetting:
+        """The setting that decides whether the primary outlasts an outage of the API server."""
+
+    def dynamic(self, *path: str) -> FileSetting:
+        """Return one of Patroni's dynamic settings."""
+        return self.values.at(*self.DYNAMIC, *path)
+
+    @property
+    def synchronous(self) -> SynchronousCommits:
+        """Patroni lowers the count to the standbys that it has. In strict mode, it insists on one."""
+        mode = self.dynamic("synchronous_mode")
+        if not parse_bool(mode.value) and mode.word != "quorum":
+            return SynchronousCommits(mode, 0, insists=False, insists_at=mode)
+        strict = self.dynamic("synchronous_mode_strict")
+        return SynchronousCommits(strict or mode, 1, bool(parse_bool(strict.value)), strict)
+
+    @property
+    def asked_timing(self) -> dict[str, int]:
+        """The timeouts that the operator gives to Patroni."""
+        defaults = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
+        return {
+            key: parse_int(self.values.at(*path).value) or defaults[key] for key, path in self.TIMING.items()
+        }
+
+    @property
+    def failover_wait(self) -> FailoverWait:
+        """The leader key expires between ttl - loop_wait and ttl after a failure."""
+        timing = effective_timing(self.asked_timing)
+        ttl_s, loop_wait_s = timing["ttl"], timing["loop_wait"]
+        parts = f"up to {ttl_s} s until the leader key expires, and {loop_wait_s} s until a standby notices"
+        setting = StatedNumber(self.values.at(*self.TIMING["ttl"]), ttl_s)
+        shortest_s = ttl_s - max(loop_wait_s, self.asked_timing["loop_wait"])  # before 3.2, as it is asked
+        return FailoverWait(setting, shortest_s, ttl_s + loop_wait_s, parts)

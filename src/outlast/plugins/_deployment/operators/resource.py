@@ -1,0 +1,172 @@
+"""The values of a Kubernetes resource, some of which are unknown until it is rendered."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from outlast.config.formats.base import Path
+from outlast.config.formats.templates import ANY_PLACEHOLDER
+from outlast.plugins._deployment.formats.manifests import ManifestResource
+from outlast.plugins._deployment.formats.settings import MANIFEST, FileSetting
+
+_OTHER_PLACEHOLDER: Final = re.compile(r"<[^<>\n]+>|\{[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{")
+"""As in a tutorial, a format string, or a file that SOPS has encrypted."""
+_QUANTITY: Final = re.compile(r"(\d{1,20}(?:\.\d+)?)(?:([kKMGTP])(i?))?")
+
+
+@dataclass(frozen=True, slots=True)
+class UnknownCause:
+    """Why a value is not known.
+
+    Attributes:
+        reason: Follows the names of the settings, as in "may be changed by prod/kustomization.yaml".
+        overlay: The directory that Kustomize can render to show the value, or "".
+    """
+
+    reason: str
+    overlay: str = ""
+
+
+VARIABLE: Final = UnknownCause("a variable or a template fills in the value")
+FRAGMENT: Final = UnknownCause("this is only a part of a resource, such as a patch")
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceChange:
+    """A path at or below which something else may set values. The empty path stands for the whole resource."""
+
+    path: tuple[str, ...]
+    cause: UnknownCause
+
+    def affects(self, path: Path, *, with_content: bool) -> bool:
+        """Return whether it may change the value at a path, or with_content, any value below that."""
+        is_above = len(self.path) <= len(path)
+        return (is_above or with_content) and all(
+            changed == str(key) for changed, key in zip(self.path, path, strict=False)
+        )
+
+
+class UnknownValueError(Exception):
+    """A rule needs a value that the files do not settle. The rule then reports nothing."""
+
+    def __init__(self, at: FileSetting, cause: UnknownCause) -> None:
+        super().__init__(at.key)
+        self.at = at
+        self.cause = cause
+
+
+class WrongTypeError(Exception):
+    """A value does not have the type that the resource's definition demands."""
+
+    def __init__(self, at: FileSetting, expected: str) -> None:
+        super().__init__(at.key)
+        self.at = at
+        self.expected = expected
+
+
+@dataclass(eq=False)
+class ResourceValues:
+    """A resource, with what may change it before it reaches the cluster.
+
+    Every accessor raises UnknownValueError for a value that is not known, so a rule cannot mistake one.
+
+    Attributes:
+        overlays: The Kustomize and Flux files that deploy it.
+        is_fragment: Whether another file has the rest of it.
+        is_left_out: Whether the kustomization beside it omits it, and no other one lists it.
+    """
+
+    resource: ManifestResource
+    changes: Sequence[ResourceChange] = ()
+    overlays: frozenset[str] = field(default_factory=frozenset)
+    is_fragment: bool = False
+    is_left_out: bool = False
+
+    def place(self, *path: str | int) -> FileSetting:
+        """Return a setting as it is written, whether or not that is its final value."""
+        resource = self.resource
+        line = resource.line_of(*path)
+        return FileSetting(MANIFEST, resource.file, line, path, resource.get(*path), not self.is_fragment)
+
+    def at(self, *path: str | int) -> FileSetting:
+        """Return a setting. A section or a list is known only if all of its content is."""
+        setting = self._unchanged(path, with_content=True)
+        if has_placeholder(setting.value):
+            raise UnknownValueError(setting, VARIABLE)
+        return setting
+
+    def has(self, *path: str | int) -> bool:
+        """Return whether a section exists, whatever is in it."""
+        value = self.resource.get(*path)
+        is_section = isinstance(value, dict | list)
+        return bool(self._unchanged(path, with_content=False) if is_section else self.at(*path))
+
+    def entries(self, *path: str | int) -> list[Path]:
+        """Return the path of each item of a list."""
+        items = self.resource.get(*path) if self.has(*path) else []
+        if not isinstance(items, list):
+            raise WrongTypeError(self.place(*path), "a list")
+        return [(*path, index) for index in range(len(items))]
+
+    def known_below(self, *path: str | int) -> Iterator[FileSetting]:
+        """Yield the settings of a section that are stated and known."""
+        section = self.resource.get(*path)
+        for key in section if isinstance(section, dict) else ():
+            try:
+                yield self.at(*path, key)
+            except UnknownValueError:
+                continue
+
+    def integer(self, *path: str | int, default: int) -> int:
+        """Return a number. Raises WrongTypeError."""
+        setting = self.at(*path)
+        if setting and (isinstance(setting.value, bool) or not isinstance(setting.value, int | float)):
+            raise WrongTypeError(setting, "a number without quotes")
+        return int(setting.value) if setting else default
+
+    def switch(self, *path: str | int, default: bool) -> bool:
+        """Return a boolean. Raises WrongTypeError."""
+        setting = self.at(*path)
+        if not setting:
+            return default
+        if not isinstance(setting.value, bool):
+            raise WrongTypeError(setting, "true or false without quotes")
+        return setting.value
+
+    def size_bytes(self, *path: str | int) -> float | None:
+        """Return a quantity such as ``10Gi``, or None if there is none."""
+        if not (match := _QUANTITY.fullmatch(self.at(*path).text)):
+            return None
+        power = " KMGTP".index((match[2] or " ").upper())
+        return float(match[1]) * float((1024 if match[3] else 1000) ** power)
+
+    def _unchanged(self, path: Path, *, with_content: bool) -> FileSetting:
+        setting = self.place(*path)
+        for change in self.changes:
+            if change.affects(path, with_content=with_content):
+                raise UnknownValueError(setting, change.cause)
+        if not setting:
+            if self.is_fragment:
+                raise UnknownValueError(setting, FRAGMENT)
+            if any(_stands_for_section(self.resource.get(*path[:depth])) for depth in range(len(path))):
+                raise UnknownValueError(setting, VARIABLE)
+        return setting
+
+
+def has_placeholder(value: Any) -> bool:
+    """Return whether a value, or anything in it, is still to be filled in."""
+    if isinstance(value, dict):
+        is_format_field = len(value) == 1 and None in value.values()  # YAML reads {name} as a mapping
+        return is_format_field or has_placeholder([*value, *value.values()])
+    if isinstance(value, list):
+        return any(map(has_placeholder, value))
+    return isinstance(value, str) and bool(ANY_PLACEHOLDER.search(value) or _OTHER_PLACEHOLDER.search(value))
+
+
+def _stands_for_section(value: Any) -> bool:
+    if isinstance(value, dict):
+        return any(key.startswith("$") for key in value)
+    return isinstance(value, str) and has_placeholder(value)

@@ -1,0 +1,177 @@
+"""A cluster of Zalando's operator. The defaults are those of its pkg/util/config/config.go, and Spilo's."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
+from typing import ClassVar, Final
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.operators.cluster import StatedNumber, WalArchive
+from outlast.plugins._deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
+from outlast.plugins._deployment.operators.placement import NODE_KEY, PodSpread
+from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownCause, UnknownValueError
+
+_NO_CONFIGURATION: Final = UnknownCause("the files do not have exactly one configuration of the operator")
+_BACKUP_OPTIONS: Final = (
+    *(("aws_or_gcp", key) for key in ("wal_s3_bucket", "wal_gs_bucket", "wal_az_storage_account")),
+    *(("kubernetes", key) for key in ("pod_environment_configmap", "pod_environment_secret")),
+)
+_BACKUP_VARIABLE: Final = re.compile(r"WAL[EG]?_|USE_WAL|BACKUP_")
+_ARCHIVE_VARIABLE: Final = re.compile(r"WAL[EG]_(S3|GS|AZ)_PREFIX")
+
+
+class ZalandoCluster(PatroniOperatedCluster):
+    """A ``postgresql``, with the operator's ``OperatorConfiguration`` or ``ConfigMap``."""
+
+    OPERATOR = "Zalando's operator"
+    LIVE_RESOURCES = "postgresqls.acid.zalan.do,operatorconfigurations"
+    PARAMETERS = (("spec", "postgresql", "parameters"),)
+    DYNAMIC = ("spec", "patroni")
+    TIMING: ClassVar[dict[str, Path]] = {
+        key: ("spec", "patroni", key) for key in ("ttl", "loop_wait", "retry_timeout")
+    }
+    KEY_SECTIONS: ClassVar[Mapping[str, Path]] = dict.fromkeys(SYNCHRONOUS_KEYS, DYNAMIC)
+    ADVICE: ClassVar[Mapping[str, str]] = {
+        "synchronous": "set spec.patroni.synchronous_mode to true",
+        "insist": "set spec.patroni.synchronous_mode_strict to true",
+        "spread": "In the operator's configuration, set enable_pod_antiaffinity to true and "
+        "pod_antiaffinity_preferred_during_scheduling to false",
+        "budget": "In the operator's configuration, set enable_pod_disruption_budget to true",
+        "backup": "Configure a bucket for WAL-G, or set spec.enableLogicalBackup to true",
+        "archive": "Give each cluster its own prefix",
+    }
+
+    @staticmethod
+    def is_complete(data: Mapping[str, JsonValue]) -> bool:
+        """The definition requires these."""
+        return data.keys() >= {"numberOfInstances", "volume", "postgresql"}
+
+    @cached_property
+    def related(self) -> Sequence[ResourceValues]:
+        """The operator's configuration, if the files have just one, or just one that is closest."""
+        found = [
+            values
+            for values in self.resources
+            if values.resource.kind in ("OperatorConfiguration", "ConfigMap")
+        ]
+        closest = max(map(self.closeness, found), default=0)
+        found = [values for values in found if self.closeness(values) == closest]
+        return found if len(found) == 1 else []
+
+    def option(self, section: str, key: str) -> FileSetting:
+        """Return a setting of the operator. A ConfigMap has no sections, and holds only text."""
+        if not self.related:
+            raise UnknownValueError(self.values.place(key), _NO_CONFIGURATION)
+        configuration = self.related[0]
+        if configuration.resource.kind == "ConfigMap":
+            return configuration.at("data", key)
+        return configuration.at("configuration", *filter(None, [section]), key)
+
+    @property
+    def instances(self) -> StatedNumber:
+        """The operator's limits apply if they are known."""
+        path = ("spec", "numberOfInstances")
+        stated = StatedNumber(self.values.at(*path), self.values.integer(*path, default=1))
+        if not self.related:
+            return stated
+        least, most = self.option("", "min_instances"), self.option("", "max_instances")
+        if stated.value < least.number(-1):
+            return StatedNumber(least, least.number(-1))
+        return StatedNumber(most, most.number(-1)) if 0 <= most.number(-1) < stated.value else stated
+
+    @property
+    def is_replica(self) -> bool:
+        """``spec.standby``."""
+        return self.values.has("spec", "standby")
+
+    @property
+    def failsafe_mode(self) -> FileSetting:
+        """The manifest overrides the operator."""
+        own = self.dynamic("failsafe_mode")
+        return own or self.option("patroni", "enable_patroni_failsafe_mode") or own
+
+    @property
+    def spread(self) -> PodSpread:
+        """By default, nothing keeps the pods apart."""
+        spread = PodSpread(self.values.place("spec", "topologySpreadConstraints"))
+        spread.add_constraints(self.values, spread.at.path)
+        if spread.required:
+            return spread
+        enabled = self.option("kubernetes", "enable_pod_antiaffinity")
+        if enabled.is_on:
+            preferred = self.option("kubernetes", "pod_antiaffinity_preferred_during_scheduling")
+            key = self.option("kubernetes", "pod_antiaffinity_topology_key").text or NODE_KEY
+            spread.add(key, is_required=not preferred.is_on)
+            spread.at = preferred if preferred.is_on else enabled
+        elif not spread.preferred:
+            spread.at = enabled
+        return spread
+
+    @property
+    def missing_budget(self) -> FileSetting | None:
+        """The operator creates one by default."""
+        enabled = self.option("kubernetes", "enable_pod_disruption_budget")
+        return enabled if enabled.word == "off" else None
+
+    @property
+    def blocking_budget(self) -> None:
+        """The operator moves a primary off a node itself."""
+
+    def poolers(self) -> Iterator[StatedNumber]:
+        """A pooler has two pods by default."""
+        values = self.values
+        if not values.switch(
+            "spec", "enableConnectionPooler", default=values.has("spec", "connectionPooler")
+        ):
+            return
+        stated = values.at("spec", "connectionPooler", "numberOfInstances") or self.option(
+            "connection_pooler", "connection_pooler_number_of_instances"
+        )
+        yield StatedNumber(stated, stated.number(2))
+
+    @property
+    def stalled_primary_wait(self) -> None:
+        """The manifest has no field for primary_start_timeout."""
+
+    @property
+    def uses_slots(self) -> bool:
+        """Spilo turns them on."""
+        return True
+
+    def wal_volumes(self) -> Iterator[StatedNumber]:
+        """WAL shares the volume of the data."""
+        if size_bytes := self.values.size_bytes("spec", "volume", "size"):
+            yield StatedNumber(self.values.at("spec", "volume", "size"), size_bytes)
+
+    def _variables(self) -> dict[str, Path]:
+        return {self.values.at(*entry, "name").text: entry for entry in self.values.entries("spec", "env")}
+
+    @property
+    def missing_backup(self) -> FileSetting | None:
+        """Spilo takes its bucket from variables, which a ConfigMap or a Secret of the operator may hold."""
+        is_configured = (
+            self.values.switch("spec", "enableLogicalBackup", default=False)
+            or any(map(_BACKUP_VARIABLE.match, self._variables()))
+            or self.values.has("spec", "envFrom")
+            or self.parameter("archive_command")
+            or any(self.option(*option).text for option in _BACKUP_OPTIONS)
+        )
+        return None if is_configured else self.values.place("spec", "enableLogicalBackup")
+
+    @property
+    def unscheduled_archive(self) -> None:
+        """Spilo takes a base backup every day."""
+
+    def archives(self) -> Iterator[WalArchive]:
+        """Without a whole prefix, the path has the cluster's name and its UID."""
+        variables = self._variables()
+        for name, entry in variables.items():
+            if _ARCHIVE_VARIABLE.fullmatch(name) and (prefix := self.values.at(*entry, "value")):
+                endpoint = variables.get("AWS_ENDPOINT")
+                host = self.values.at(*endpoint, "value").text if endpoint else ""
+                yield WalArchive(prefix, (prefix.text.rstrip("/"), host))

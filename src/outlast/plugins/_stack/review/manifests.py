@@ -1,0 +1,39 @@
+"""Reviews one cluster of an operator in texts that need not be files, such as a patched manifest."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.history._review import ReviewItem
+from outlast.plugins._deployment.formats.settings import ResourceEdit
+from outlast.plugins._deployment.operators.finding import manifests_in
+from outlast.plugins._stack.review.findings import findings_in_manifest, review_order
+from outlast.sdk import ConfigError, Source
+
+
+def review_manifest(
+    sources: Sequence[Source], resource_name: str, *, rto_s: float | None = None, ignore: Collection[str] = ()
+) -> dict[ReviewItem, Mapping[Path, JsonValue]]:
+    """Return the findings for one cluster in some texts, errors first, without those that are turned off.
+
+    Each has the values of the cluster's own resource that correct it, which are empty if there is no mechanical fix.
+
+    Raises:
+        ConfigError: A cluster's syntax is invalid, or there is not exactly one cluster of that name.
+    """
+    manifests = manifests_in(sources)
+    if manifests.errors:
+        raise manifests.errors[0]
+    clusters = manifests.named(resource_name)
+    if len(clusters) != 1:
+        raise ConfigError(f"expected one cluster named {resource_name}, but found {len(clusters)}")
+    findings = findings_in_manifest(clusters[0], rto_s)
+    turned_off = findings.ignored_by_comments()
+    return {
+        item: {fix.setting.path: fix.value} if isinstance(fix := findings.fixes[item], ResourceEdit) else {}
+        for item in sorted(findings.fixes, key=review_order)
+        if item.rule not in ignore and item not in turned_off
+    }

@@ -1,0 +1,1 @@
+"""The review's rules for the manifests of operators."""

@@ -1,0 +1,134 @@
+"""Rules for whether an operator's failover keeps every commit. The rules for parameters also apply."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from outlast.plugins._deployment._rules.shared import (
+    BLOCKED_WRITES,
+    NO_SPARE_SYNC_STANDBY,
+    SPARE_STANDBY_FIRST,
+)
+from outlast.plugins._deployment.operators.cloudnative import SYNCHRONOUS, CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
+from outlast.plugins._deployment.operators.zalando import ZalandoCluster
+from outlast.plugins._deployment.review.rule import Problem, ReviewRule
+from outlast.plugins.kubernetes._rules.checks import USUAL_WORDS, ManifestCheck, manifest_example
+
+
+def _first_step(cluster: OperatedCluster) -> dict[str, str]:
+    return {"first": "" if cluster.instances.value > 2 else SPARE_STANDBY_FIRST}
+
+
+def _commits_wait(cluster: OperatedCluster) -> bool:
+    """Return whether a commit waits for a standby. The rule commit-skips-standby reports what defeats that."""
+    if not cluster.synchronous.count or cluster.is_replica:
+        return False
+    return cluster.parameter("synchronous_commit").word not in ("local", "off", "0")
+
+
+@ReviewRule(
+    name="operator-asynchronous",
+    title="An operator's cluster replicates asynchronously",
+    severity="warning",
+    summary="{key} is {value}, so a failover can lose commits",
+    consequence="A failover can lose committed writes.",
+    correction="If no write may be lost, {first}{synchronous}.",
+    cost=f"Each commit takes a round trip to a standby. {BLOCKED_WRITES}",
+    usual_words={**USUAL_WORDS, "first": SPARE_STANDBY_FIRST},
+    source="CloudNativePG's manual, \"Replication\"; Patroni's global_config.py, is_synchronous_mode",
+    example=manifest_example(
+        "    # asynchronous",
+        "    synchronous:\n      method: any\n      number: 1\n      failoverQuorum: true",
+    ),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_asynchronous(cluster: OperatedCluster) -> Iterator[Problem]:
+    """This is every operator's default."""
+    if not cluster.synchronous.count and cluster.has_standbys and not cluster.is_replica:
+        yield Problem(cluster.synchronous.at, _first_step(cluster))
+
+
+@ReviewRule(
+    name="sync-not-required",
+    title="An operator turns synchronous replication off while standbys are missing",
+    severity="warning",
+    summary="{key} is {value}, so commits do not wait while no standby is available",
+    consequence="While no standby is available, commits exist only on the primary.",
+    correction="If writes should stop instead, {first}{insist}.",
+    cost=BLOCKED_WRITES,
+    usual_words={**USUAL_WORDS, "first": SPARE_STANDBY_FIRST},
+    source="CloudNativePG's pkg/postgres/replication; dataDurability exists from 1.25. Patroni's "
+    "global_config.py, min_synchronous_nodes",
+    example=manifest_example(
+        "      number: 1\n      dataDurability: preferred",
+        "      number: 1\n      dataDurability: required",
+        replaces="      number: 1",
+    ),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_required(cluster: OperatedCluster) -> Iterator[Problem]:
+    """Even minSyncReplicas gives way to the number of standbys that are ready."""
+    synchronous = cluster.synchronous
+    if synchronous.count and not synchronous.insists and cluster.has_standbys and not cluster.is_replica:
+        yield Problem(synchronous.insists_at, _first_step(cluster))
+
+
+@NO_SPARE_SYNC_STANDBY
+@ManifestCheck
+def check_spare_standby(cluster: OperatedCluster) -> Iterator[Problem]:
+    """That may be a deliberate choice of durability over availability."""
+    synchronous = cluster.synchronous
+    if not synchronous.insists or not _commits_wait(cluster):
+        return
+    if synchronous.count == cluster.instances.value - 1 + synchronous.outside:
+        yield Problem(synchronous.at, is_certain=False)
+
+
+@ReviewRule(
+    name="sync-without-standby",
+    title="Commits wait for a standby that does not exist",
+    severity="error",
+    summary="{key} is {value}, but the cluster has only one instance",
+    consequence="Every commit blocks.",
+    correction="Run three instances, or turn strict mode off.",
+    cost="That takes two more pods, or leaves each commit on one volume.",
+    source="Patroni's postgresql/sync.py, which then sets synchronous_standby_names to *",
+    example=manifest_example("      replicas: 1", "      replicas: 3", cluster="crunchy"),
+)
+@ManifestCheck
+def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
+    """CloudNativePG rejects this. Zalando's operator may add instances, if its configuration says so."""
+    if not isinstance(cluster, PatroniOperatedCluster) or not cluster.synchronous.insists:
+        return
+    if _commits_wait(cluster) and cluster.instances.value == 1:
+        is_certain = not isinstance(cluster, ZalandoCluster) or bool(cluster.related)
+        yield Problem(cluster.synchronous.at, is_certain=is_certain)
+
+
+@ReviewRule(
+    name="no-failover-quorum",
+    title="CloudNativePG can promote a standby that lacks synchronous commits",
+    severity="warning",
+    summary="{key} is {value}, so losing the primary together with a standby can lose commits",
+    consequence="The operator promotes the best standby that it can reach, even if only another one has the commits.",
+    correction="Set it to true (from CloudNativePG 1.28).",
+    cost="There is no failover until enough standbys can be reached.",
+    source='CloudNativePG\'s manual, "Automated failover", "Failover Quorum"',
+    example=manifest_example("      failoverQuorum: false", "      failoverQuorum: true"),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
+    """In 1.27, an annotation turns it on."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.insists:
+        return
+    values, path = cluster.values, (*SYNCHRONOUS, "failoverQuorum")
+    if values.switch(*path, default=False) or not _commits_wait(cluster):
+        return
+    is_annotated = values.at("metadata", "annotations", "alpha.cnpg.io/failoverQuorum").is_on
+    if not is_annotated and cluster.synchronous.count < cluster.instances.value - 1:
+        yield Problem(values.at(*path))

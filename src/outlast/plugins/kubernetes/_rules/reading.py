@@ -1,0 +1,154 @@
+"""Rules for the values of a manifest that are unknown, or that Kubernetes or the operator does not take."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from outlast.history.wording import joined, plural
+from outlast.plugins._deployment.discovery.unreviewable.steps import REVIEW_INPUT, argument
+from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.model.deployment import Deployment
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.crunchy import CrunchyCluster
+from outlast.plugins._deployment.operators.resource import UnknownCause, UnknownValueError, WrongTypeError
+from outlast.plugins._deployment.review.rule import Problem, ReviewRule
+from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example, obstacles
+
+_KEYS_SHOWN: Final = 3
+
+
+@ReviewRule(
+    name="manifest-unknown",
+    title="Values of a manifest are not known until it is rendered",
+    severity="note",
+    summary="Not reviewed: {unknown}",
+    consequence="",
+    correction="To review the final values, run:\n  {command}",
+    usual_words={
+        "unknown": "settings that an overlay, a variable or a template decides",
+        "command": f"kubectl kustomize DIRECTORY | {REVIEW_INPUT}",
+    },
+    source="Outlast applies no patch, and renders nothing",
+    example=manifest_example("  instances: ${INSTANCES}", "  instances: 3"),
+)
+def check_known(deployment: Deployment) -> Iterator[Problem]:
+    """The user must learn which settings a clean review says nothing about."""
+    if not (cluster := deployment.operated):
+        return
+    unknown = [found for found in obstacles(cluster) if isinstance(found, UnknownValueError)]
+    if not unknown:
+        return
+    keys: dict[UnknownCause, list[str]] = defaultdict(list)
+    for found in unknown:
+        if found.at.key not in keys[found.cause]:
+            keys[found.cause].append(found.at.key)
+    overlay = next(iter(keys)).overlay
+    command = f"kubectl get {cluster.LIVE_RESOURCES} -A -o yaml"
+    if overlay and all(cause.overlay for cause in keys):
+        command = f"kubectl kustomize {argument(Path(overlay))}"
+    causes = [f"{_some(names)} ({cause.reason})" for cause, names in list(keys.items())[:_KEYS_SHOWN]]
+    words = {"unknown": "; ".join(causes), "command": f"{command} | {REVIEW_INPUT}"}
+    yield Problem(cluster.values.place(), words)
+
+
+def _some(keys: list[str]) -> str:
+    rest = len(keys) - _KEYS_SHOWN
+    return joined([*keys[:_KEYS_SHOWN], plural(rest, "other setting")] if rest > 0 else keys)
+
+
+WRONG_TYPE: Final = ReviewRule(
+    name="manifest-type",
+    title="A value of a manifest has the wrong type",
+    severity="error",
+    summary="{key} must be {expected}",
+    consequence="Kubernetes rejects the resource.",
+    correction="Correct the value.",
+    source="The operator's CustomResourceDefinition; kubectl apply --dry-run=server",
+    example=manifest_example("      max_connections: 200", '      max_connections: "200"'),
+)
+
+
+@WRONG_TYPE
+def check_types(deployment: Deployment) -> Iterator[Problem]:
+    """Only the values that some rule reads are checked."""
+    if cluster := deployment.operated:
+        for found in obstacles(cluster):
+            if isinstance(found, WrongTypeError):
+                yield Problem(found.at, {"expected": found.expected})
+
+
+@WRONG_TYPE
+@ManifestCheck
+def check_parameter_types(cluster: OperatedCluster) -> Iterator[Problem]:
+    """Crunchy's resource takes any type. Kustomize quotes on and off, which kubectl reads as booleans."""
+    if isinstance(cluster, CrunchyCluster):
+        return
+    for at in cluster.values.known_below(*cluster.PARAMETERS[0]):
+        is_switch = isinstance(at.value, bool)
+        if isinstance(at.value, int | float) and not (is_switch and cluster.values.overlays):
+            yield Problem(at, {"expected": "in quotes"}, at.set_to(at.word), is_certain=not is_switch)
+
+
+@ReviewRule(
+    name="manifest-misplaced-key",
+    title="A key for synchronous replication is in the wrong section",
+    severity="error",
+    summary="{key} belongs at {right}",
+    consequence="It has no effect there, or the resource is rejected.",
+    correction="Move it to {right}.",
+    source="The operator's CustomResourceDefinition; Patroni's config.py, which skips unknown keys",
+    example=manifest_example(
+        "      postgresql:\n        synchronous_mode: true",
+        "      synchronous_mode: true",
+        cluster="crunchy",
+    ),
+)
+@ManifestCheck
+def check_key_sections(cluster: OperatedCluster) -> Iterator[Problem]:
+    """A key also counts in the other style of spelling, as synchronousMode does."""
+    rights = {_plain(key): (*section, key) for key, section in cluster.KEY_SECTIONS.items()}
+    sections = {
+        path[:depth] for path in (*cluster.PARAMETERS, *rights.values()) for depth in range(1, len(path) + 1)
+    }
+    for section in sorted(sections):
+        for at in cluster.values.known_below(*section):
+            right = rights.get(_plain(str(at.path[-1])))
+            if right and at.path != right and _asks_for_something(at) and not cluster.values.at(*right):
+                yield Problem(at, {"right": ".".join(map(str, right))})
+
+
+def _plain(key: str) -> str:
+    return key.lower().replace("_", "").replace("-", "")
+
+
+def _asks_for_something(at: FileSetting) -> bool:
+    return at.word not in ("", "off", "0", "{}")
+
+
+@ReviewRule(
+    name="operator-overrides",
+    title="The operator replaces a timeout of Patroni",
+    severity="warning",
+    summary="{key} is {value}, but the operator replaces it with {used}",
+    consequence="The setting has no effect.",
+    correction="Use {right} instead.",
+    source="Crunchy's and Percona's internal/patroni/config.go, DynamicConfiguration",
+    example=manifest_example(
+        "    dynamicConfiguration:\n      ttl: 40",
+        "    leaderLeaseDurationSeconds: 40\n    dynamicConfiguration:",
+        cluster="crunchy",
+        replaces="    dynamicConfiguration:",
+    ),
+)
+@ManifestCheck
+def check_overridden_timeouts(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The resource has fields of its own for these two."""
+    if not isinstance(cluster, CrunchyCluster):
+        return
+    for key in ("ttl", "loop_wait"):
+        at, used = cluster.dynamic(key), cluster.asked_timing[key]
+        if at.number(used) != used:
+            yield Problem(at, {"used": used, "right": ".".join(map(str, cluster.TIMING[key]))})

@@ -1,0 +1,190 @@
+"""Rules for how long an operator waits, and for whether an isolated primary stops in time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from outlast.plugins._deployment.operators.cloudnative import NODE_LOSS_NOTICED_S, CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
+from outlast.plugins._deployment.review.rule import Problem, ReviewRule
+from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example
+
+_LONG_WAIT_S: Final = 60
+_EARLIER_FAILOVER: Final = "A shorter disturbance then causes a failover."
+_FAILOVER_SOURCE: Final = "CloudNativePG's manual, \"Automated failover\"; Patroni's ha.py"
+_ISOLATION_CHECK: Final = ("spec", "probes", "liveness", "isolationCheck", "enabled")
+
+
+@ReviewRule(
+    name="failover-exceeds-rto",
+    title="A failover takes longer than --rto allows",
+    severity="error",
+    summary="A failover {takes}, but the RTO is {rto} s ({key} is {value})",
+    consequence="When the primary's node fails, the waits are: {parts}.",
+    correction="{remedy}, or accept a longer downtime.",
+    cost=_EARLIER_FAILOVER,
+    usual_words={"takes": "takes longer", "remedy": "Lower it"},
+    source=_FAILOVER_SOURCE,
+    example=replace(manifest_example("  failoverDelay: 120", "  failoverDelay: 0"), rto_s=90),
+)
+@ManifestCheck
+def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
+    """It is an error only if even the quickest failover is too slow, whatever Kubernetes's own timeouts are."""
+    if cluster.rto_s is None or not cluster.has_standbys:
+        return
+    wait = cluster.failover_wait
+    if wait.longest_s <= cluster.rto_s:
+        return
+    is_certain = wait.shortest_s >= cluster.rto_s
+    takes = f"takes more than {wait.shortest_s:g} s" if is_certain else f"can take {wait.longest_s:g} s"
+    words = {"takes": takes, "rto": f"{cluster.rto_s:g}", "parts": wait.parts}
+    if isinstance(cluster, CloudNativeCluster) and wait.longest_s - wait.setting.value > cluster.rto_s:
+        first = "Lower it and" if wait.setting.value else "Lower"
+        words["remedy"] = f"{first} the controller manager's --node-monitor-grace-period"
+    yield Problem(wait.setting.at, words, is_certain=is_certain)
+
+
+@ReviewRule(
+    name="failover-delayed",
+    title="An operator's failover starts late",
+    severity="warning",
+    summary="{key} is {value}, so a failover can take {seconds} s",
+    consequence="When the primary's node fails, the waits are: {parts}.",
+    correction="Lower it, or state the downtime that you accept with --rto.",
+    cost=_EARLIER_FAILOVER,
+    source=_FAILOVER_SOURCE,
+    example=manifest_example("  failoverDelay: 120", "  failoverDelay: 0"),
+)
+@ManifestCheck
+def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
+    """With an RTO, failover-exceeds-rto judges this."""
+    if cluster.rto_s is not None:
+        return
+    wait = cluster.failover_wait
+    if wait.setting.value >= _LONG_WAIT_S and cluster.has_standbys:
+        yield Problem(wait.setting.at, {"seconds": f"{wait.longest_s:g}", "parts": wait.parts})
+
+
+@ReviewRule(
+    name="shutdown-exceeds-rto",
+    title="A pod's smart shutdown can take longer than --rto allows",
+    severity="warning",
+    summary="{key} is {value}, so a primary whose pod is deleted can refuse connections for {seconds} s, "
+    "but the RTO is {rto} s",
+    consequence="It waits that long for its sessions to end, which those of a pool do not.",
+    correction="Set it to 0, or to a few seconds.",
+    cost="Open transactions are then rolled back when a pod stops.",
+    source='CloudNativePG\'s manual, "Postgres Instance Manager", "Shutdown control"',
+    example=replace(manifest_example("  smartShutdownTimeout: 180", "  smartShutdownTimeout: 0"), rto_s=90),
+)
+@ManifestCheck
+def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The default is 180 s."""
+    if isinstance(cluster, CloudNativeCluster) and cluster.rto_s is not None:
+        shutdown = cluster.smart_shutdown
+        if shutdown.value >= cluster.rto_s:
+            yield Problem(shutdown.at, {"seconds": f"{shutdown.value:g}", "rto": f"{cluster.rto_s:g}"})
+
+
+@ReviewRule(
+    name="stall-exceeds-rto",
+    title="A stalled primary is waited for longer than --rto allows",
+    severity="warning",
+    summary="{key} is {value}, so a primary that is slow to {action} is not replaced for up to {seconds} s",
+    consequence="Archiving that lags, or a long crash recovery, then makes the downtime exceed the RTO.",
+    correction="Lower it to the downtime that you can accept.",
+    cost="A standby can then be promoted without the last asynchronous commits, and the archive can lack WAL.",
+    usual_words={"action": "stop or to recover"},
+    source="CloudNativePG's manual, \"RTO and RPO impact\"; Patroni's primary_start_timeout",
+    example=replace(manifest_example("  switchoverDelay: 3600", "  switchoverDelay: 60"), rto_s=90),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_stall_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The defaults prefer the data to the downtime."""
+    if cluster.rto_s is None or not cluster.has_standbys:
+        return
+    if (wait := cluster.stalled_primary_wait) and wait.value > cluster.rto_s:
+        action = "stop" if isinstance(cluster, CloudNativeCluster) else "recover"
+        yield Problem(wait.at, {"seconds": f"{wait.value:g}", "action": action})
+
+
+PRIMARY_NOT_FENCED: Final = ReviewRule(
+    name="primary-not-fenced",
+    title="An isolated primary does not stop before a standby is promoted",
+    severity="warning",
+    summary="{key} is {value}, so an isolated primary {runs}",
+    consequence="Clients that still reach it write to a second primary. Without synchronous replication, those "
+    "writes are lost.",
+    correction="Remove the setting. The check for isolation exists from CloudNativePG 1.27.",
+    cost="A primary that reaches neither the API server nor another instance for 30 s is then restarted.",
+    usual_words={"runs": "keeps running"},
+    source='CloudNativePG\'s manual, "Postgres Instance Manager", "Primary Isolation"',
+    example=manifest_example(
+        "  probes: {liveness: {isolationCheck: {enabled: false}}}",
+        "  probes: {liveness: {isolationCheck: {enabled: true}}}",
+    ),
+)
+
+
+@PRIMARY_NOT_FENCED
+@ManifestCheck
+def check_fencing(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The liveness probe must fail before the operator has given up the node and promoted a standby."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.has_standbys:
+        return
+    if not cluster.values.switch(*_ISOLATION_CHECK, default=True):
+        yield Problem(cluster.values.at(*_ISOLATION_CHECK))
+        return
+    timeout = cluster.liveness_timeout
+    if timeout.value > NODE_LOSS_NOTICED_S[1] + cluster.failover_wait.setting.value:
+        yield Problem(timeout.at, {"runs": f"keeps running for {timeout.value:g} s"})
+
+
+@ReviewRule(
+    name="smart-shutdown",
+    title="An isolated primary serves its sessions during its smart shutdown",
+    severity="warning",
+    summary="{key} is {value}, so an isolated primary keeps its sessions for {seconds} s, beside the new one",
+    consequence="There are two primaries. Without synchronous replication, the old one's commits are lost.",
+    correction="Set it to 0.",
+    cost="Open transactions are then rolled back when a pod stops.",
+    source="CloudNativePG's pkg/management/postgres/instance.go, TryShuttingDownSmartFast; cloudnative-pg#11280",
+    example=manifest_example("  smartShutdownTimeout: 180", "  smartShutdownTimeout: 0"),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_smart_shutdown(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The kubelet stops an isolated primary as it does any other pod."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.has_standbys or cluster.is_replica:
+        return
+    shutdown = cluster.smart_shutdown
+    promoted_s = NODE_LOSS_NOTICED_S[0] + cluster.failover_wait.setting.value
+    if shutdown.value and cluster.liveness_timeout.value + shutdown.value > promoted_s:
+        yield Problem(shutdown.at, {"seconds": f"{shutdown.value:g}"}, shutdown.at.set_to(0))
+
+
+@ReviewRule(
+    name="api-outage-demotes",
+    title="An outage of the API server demotes Patroni's primary",
+    severity="warning",
+    summary="{key} is {value}, so writes stop while the Kubernetes API server is unavailable",
+    consequence="Patroni keeps its leader key there, and demotes a primary that cannot renew it.",
+    correction="Set failsafe_mode to true (from Patroni 3.0).",
+    cost="During such an outage, the primary stays only while it reaches every other member.",
+    source="Patroni's manual, \"DCS Failsafe Mode\"; Zalando's enable_patroni_failsafe_mode",
+    example=manifest_example("    failsafe_mode: false", "    failsafe_mode: true", cluster="zalando"),
+    is_trade_off=True,
+)
+@ManifestCheck
+def check_failsafe(cluster: OperatedCluster) -> Iterator[Problem]:
+    """No operator turns it on by default."""
+    if (
+        isinstance(cluster, PatroniOperatedCluster)
+        and not cluster.failsafe_mode.is_on
+        and not cluster.is_replica
+    ):
+        yield Problem(cluster.failsafe_mode)

@@ -1,0 +1,130 @@
+"""The rule for the settings that CloudNativePG's webhook rejects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
+from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.operators.cloudnative import OBJECT_STORE, SYNCHRONOUS, CloudNativeCluster
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
+from outlast.plugins._deployment.review.rule import Problem, ReviewRule
+from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example
+
+_FIXED_PARAMETERS: Final = {
+    "synchronous_standby_names": "Use spec.postgresql.synchronous instead",
+    "shared_preload_libraries": "Use spec.postgresql.shared_preload_libraries instead",
+    "recovery_min_apply_delay": "Use a replica cluster with spec.replica.minApplyDelay instead",
+    **dict.fromkeys(("archive_command", "restore_command"), "Use a backup plugin instead"),
+    **dict.fromkeys(
+        ("primary_conninfo", "primary_slot_name", "hot_standby", "listen_addresses", "restart_after_crash"),
+        "Remove it",
+    ),
+}
+"""Those of the operator's fixed parameters that concern replication, each with its correction."""
+_CHOICES: Final = {
+    (*SYNCHRONOUS, "method"): ("any", "first"),
+    (*SYNCHRONOUS, "dataDurability"): ("required", "preferred"),
+    ("spec", "affinity", "podAntiAffinityType"): ("required", "preferred"),
+    ("spec", "primaryUpdateMethod"): ("switchover", "restart"),
+    ("spec", "primaryUpdateStrategy"): ("unsupervised", "supervised"),
+}
+
+REJECTED: Final = ReviewRule(
+    name="operator-rejects",
+    title="CloudNativePG rejects a setting",
+    severity="error",
+    summary="{key} is {value}, {reason}",
+    consequence="CloudNativePG rejects the resource, so the cluster is not created or not changed.",
+    correction="{remedy}.",
+    usual_words={"reason": "which the operator does not allow", "remedy": "Use a value that it allows"},
+    source="CloudNativePG's internal/webhook/v1/cluster_webhook.go; kubectl apply --dry-run=server",
+    example=manifest_example("      number: 3", "      number: 1"),
+)
+
+
+def _rejected(at: FileSetting, reason: str, remedy: str) -> Problem:
+    return Problem(at, {"reason": reason, "remedy": remedy})
+
+
+@REJECTED
+@ManifestCheck
+def check_synchronous_counts(cluster: OperatedCluster) -> Iterator[Problem]:
+    """A commit cannot wait for more standbys than there are."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    values, synchronous = cluster.values, cluster.synchronous
+    least, most = (values.integer("spec", key, default=0) for key in ("minSyncReplicas", "maxSyncReplicas"))
+    if values.has(*SYNCHRONOUS) and (least or most):
+        at = values.at("spec", "maxSyncReplicas" if most else "minSyncReplicas")
+        yield _rejected(at, "although spec.postgresql.synchronous is set", "Remove the older setting")
+    elif least > most:
+        at = values.at("spec", "minSyncReplicas")
+        yield _rejected(at, f"but maxSyncReplicas is {most}", "Use spec.postgresql.synchronous instead")
+    if values.has(*SYNCHRONOUS) and (not synchronous.at or synchronous.count < 1):
+        yield _rejected(synchronous.at, "but must be at least 1", "Set it to 1, or remove the section")
+    elif (
+        synchronous.count
+        and synchronous.count >= (servers := cluster.instances.value) + synchronous.outside > 0
+    ):
+        yield _rejected(
+            synchronous.at, f"but spec.instances is only {servers:g}", "Add instances, or lower it"
+        )
+
+
+@REJECTED
+@ManifestCheck
+def check_choices(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The words are case-sensitive."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    for path, choices in _CHOICES.items():
+        is_required = path[-1] == "method" and cluster.values.has(*SYNCHRONOUS)
+        at = cluster.values.at(*path)
+        if (at.text or is_required) and at.text not in choices:
+            yield _rejected(at, f"but must be {' or '.join(choices)}", "Use one of these")
+
+
+@REJECTED
+@ManifestCheck
+def check_parameters(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The operator writes some parameters itself, and pg_rewind needs hints."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    for at in cluster.values.known_below(*cluster.PARAMETERS[0]):
+        name = str(at.path[-1])
+        if name in _FIXED_PARAMETERS and at.text:
+            # Its value may hold a password.
+            words = {"value": "set", "reason": "but only the operator may set it"}
+            yield Problem(at, {**words, "remedy": _FIXED_PARAMETERS[name]})
+        elif name == "wal_log_hints" and as_boolean(at.value) is False and cluster.has_standbys:
+            words = {"reason": "although there are standbys", "remedy": "Set it to on"}
+            yield Problem(at, words, at.set_to("on"))
+        elif name == "wal_level" and at.text == "minimal" and cluster.has_standbys:
+            words = {"reason": "although there are standbys", "remedy": "Set it to replica"}
+            yield Problem(at, words, at.set_to("replica"))
+
+
+@REJECTED
+@ManifestCheck
+def check_wal_size(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The webhook compares it only with a volume of its own."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has("spec", "walStorage"):
+        return
+    at = cluster.parameter("max_wal_size")
+    if size_bytes := (as_number(at.text, "MB") or 0) * (1 << 20):
+        for volume in cluster.wal_volumes():
+            if size_bytes >= volume.value:
+                yield _rejected(at, f"but the WAL volume has only {volume.at.text}", "Enlarge the volume")
+
+
+@REJECTED
+@ManifestCheck
+def check_one_archiver(cluster: OperatedCluster) -> Iterator[Problem]:
+    """This is left over from a move to the plugin."""
+    if isinstance(cluster, CloudNativeCluster) and cluster.values.has(*OBJECT_STORE):
+        for plugin in cluster.plugins:
+            if cluster.values.switch(*plugin, "isWALArchiver", default=False):
+                at = cluster.values.at(*plugin, "isWALArchiver")
+                yield _rejected(at, "although spec.backup.barmanObjectStore is set", "Remove that section")
