@@ -250,7 +250,7 @@ def cut_table(
 
 
 def silence_table(
-    name: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]] = ()
+    name: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]] = (), *, owned: bool = False
 ) -> list[NetlinkMessage]:
     """Return the batch that drops all of a machine's IPv4 and IPv6 traffic, except TCP on its ``open_ports``.
 
@@ -258,8 +258,9 @@ def silence_table(
 
     Args:
         callers: If given, only these addresses and ports can use ``open_ports``. Port 0 stands for any.
+        owned: See ``nft.new_table``.
     """
-    table = _Table(nft.FAMILY_INET, name)
+    table = _Table(nft.FAMILY_INET, name, owned=owned)
     for chain, hook, comes in ((_SENT, nft.HOOK_POSTROUTING, False), (_RECEIVED, nft.HOOK_PREROUTING, True)):
         table.chain(chain, hook, _BEFORE_ROUTING)
         table.spare(chain, open_ports, callers)

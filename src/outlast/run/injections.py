@@ -43,7 +43,7 @@ _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
 )
 """Healing a fault with one of these mechanisms powers the target on and then starts its programs."""
-OPERATIONS: Final = frozenset({"switchover", "failover", "restart"})
+OPERATIONS: Final = frozenset({"switchover", "failover", "restart", "rolling_update"})
 
 
 @dataclass(slots=True)

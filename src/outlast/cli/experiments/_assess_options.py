@@ -36,3 +36,5 @@ class AssessOptions(RunOptions):
     resume: bool = False
     compose: tuple[str, ...] = ()
     allow_network: bool = False
+    kubernetes: str | None = None
+    allow: tuple[str, ...] = ()

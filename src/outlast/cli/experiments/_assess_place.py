@@ -41,6 +41,7 @@ _ANYWHERE: Final = (
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume"),
     "--compose": ("compose", "allow_network", "accept_differences", "sets"),
+    "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster"),
 }
 
 
@@ -72,6 +73,7 @@ async def assess_at_place(
                 return show_plan(plan, as_json=options.as_json)
             if options.in_place:
                 await _ask(plan, sources[0], options)
+            await place.start()
             assessor = Assessor(replace(request, started_ns=now_ns()), progress)
             async with progress.table(assessor, None):
                 assessment = await assessor.run(store, None, None)
@@ -89,7 +91,8 @@ async def assess_at_place(
 
 
 def _check_options(sources: tuple[str, ...], options: AssessOptions) -> None:
-    context, mode = click.get_current_context(), "--in-place" if options.in_place else "--compose"
+    context = click.get_current_context()
+    mode = "--in-place" if options.in_place else "--compose" if options.compose else "--kubernetes"
     for option in context.command.params:
         is_given = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         is_known = option.name in (*_ANYWHERE, *_OWN_OPTIONS[mode])
@@ -114,6 +117,13 @@ def _opened(
         from outlast.plugins.attached._assess.in_place import in_place  # here: each place loads much
 
         return in_place(sources[0], wanted, resume=options.resume)
+    if options.kubernetes is not None:
+        from outlast.plugins.kubernetes._assess.manifest import UserManifest
+        from outlast.plugins.kubernetes._assess.scratch_place import scratch_place
+
+        return scratch_place(
+            UserManifest.read(sources, options.cluster), options.kubernetes, options.allow, wanted
+        )
     from outlast.plugins.compose._scratch.place import compose_place
 
     return compose_place([Path(file) for file in options.compose], wanted)
@@ -121,8 +131,11 @@ def _opened(
 
 def _command(sources: tuple[str, ...], options: AssessOptions) -> list[str]:
     """Return the words that every repeat needs. --yes is not among them, so that a pasted command asks again."""
-    where = [*sources, "--in-place"] if options.in_place else []
+    where = [*sources, "--in-place"] if options.in_place else sources
     stated = given(
+        ("--kubernetes", options.kubernetes),
+        ("--cluster", options.cluster),
+        *(("--allow", grant) for grant in options.allow),
         *(("--compose", file) for file in options.compose),
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),

@@ -54,6 +54,8 @@ _NOT_FOR_A_REVIEW: Final = (
     "in_place",
     "compose",
     "allow_network",
+    "kubernetes",
+    "allow",
 )
 """These would change what is reviewed, or promise a file. All other options only steer labs, and get a warning."""
 
@@ -117,6 +119,18 @@ _NOT_FOR_A_REVIEW: Final = (
         help="Build and test a scratch copy of this Compose project on Docker. Repeat it for override files.",
     ),
     click.option("--allow-network", is_flag=True, help="With --compose: give the copy a route out."),
+    click.option(
+        "--kubernetes",
+        metavar="CONTEXT",
+        help="Test a scratch copy of your CloudNativePG manifest, in a new namespace of this kubectl context.",
+    ),
+    click.option(
+        "--allow",
+        multiple=True,
+        metavar="faults=NAME,...",
+        help="With --kubernetes: allow node_drain, node_partition, kubelet_partition or operator_stop. They "
+        "disrupt other applications too.",
+    ),
     click.option(
         "--no-simulate",
         is_flag=True,
@@ -198,6 +212,9 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
     if options.allow_network and not options.compose:
         raise ConfigError("requires --compose", key="--allow-network")
+    if options.allow and options.kubernetes is None:
+        hint = "for an attached cluster, pass it to outlast attach"
+        raise ConfigError("requires --kubernetes", key="--allow", hint=hint)
     _check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
     require_rules(options.ignore, "--ignore")
     if options.sarif_file:
@@ -211,7 +228,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         return _review_only(sources, options)
     if options.dry_run and (options.html_file or options.junit_file or options.sarif_file):
         raise ConfigError("writes no report", key="--dry-run", hint="omit --html, --junit and --sarif")
-    if options.in_place or options.compose:
+    if options.in_place or options.compose or options.kubernetes is not None:
         from outlast.cli.experiments._assess_place import assess_at_place  # here: it loads psycopg
 
         return await assess_at_place(sources, options, objectives)

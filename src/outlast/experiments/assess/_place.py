@@ -10,6 +10,7 @@ from typing import Protocol
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import OutlastError
 from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._review import ReviewItem
 from outlast.history.assessment import Assessment, UntestedItem
 from outlast.systems.assessment import FailureMode
 
@@ -78,6 +79,10 @@ class AssessedPlace(Protocol):
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return what that list does not cover here."""
+        ...
+
+    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        """Return the review of what a cluster runs, or None if there is nothing to review."""
         ...
 
     def replay(self, failure: str, seed: int) -> str:

@@ -176,7 +176,7 @@ class Assessor:
                 f"{spec.system} does not support assessments",
                 hint=f"try outlast chaos --system {spec.system}",
             )
-        self._review = (system(spec.system)._review(spec) or ()) if request.review is None else request.review
+        self._review = (self._review_of(spec) or ()) if request.review is None else request.review
         self._has_errors = any(item.severity == "error" for item in self._review)
         if self._has_errors and isinstance(self._cases[0].trial_with(CORRECTIONS), Trial):
             self._cases[0]._corrections = CORRECTIONS
@@ -248,6 +248,9 @@ class Assessor:
             place=self._place.title if self._place else "",
             excluded=tuple(self._excluded_items(shortening=True)),
         )
+
+    def _review_of(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        return self._place.review(spec) if self._place else system(spec.system)._review(spec)
 
     def _allowed_at(self, place: AssessedPlace) -> list[FailureMode]:
         """Return the failures that a place runs, and note the others. Raises ConfigError if one of those is named."""
@@ -603,7 +606,7 @@ class Assessor:
         remedy = result.recommendation_of(self._cases)
         if remedy is None or not remedy.verified:
             return remedy
-        review = system(self._spec.system)._review(fixed[0].experiment.spec)
+        review = self._review_of(fixed[0].experiment.spec)
         for error in (
             item for item in (self._review if review is None else review) if item.severity == "error"
         ):

@@ -13,6 +13,7 @@ from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.process.process_signal import MANAGER, SERVER
 from outlast.history.history import JSON
 from outlast.plugins.attached.faults.network import check_partition
+from outlast.plugins.attached.managers import NO_MANAGER
 from outlast.plugins.attached.safety_limits import limited
 from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedSpec
 from outlast.run.permanent_faults import needs_restrictions
@@ -113,7 +114,7 @@ def _refusals(attached: AttachedSpec, drill: DrillSpec) -> Iterator[DrillRefusal
 def _not_offered(attached: AttachedSpec, step: PlannedInjection) -> str:
     if step.fault not in ("switchover", *attached.offered_faults, *attached.hooks):
         return f"{step.fault} is not offered on an attached cluster"
-    if step.fault == "switchover" and attached.attachment is None:
+    if step.fault == "switchover" and attached.manager_name == NO_MANAGER:
         return "Outlast cannot ask this cluster's manager for a switchover"
     if step.fault == "net_partition" and step.fault not in attached.hooks:
         try:

@@ -41,6 +41,8 @@ class AttachedCluster(AttachedServers):
 
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
+    _in_place_type = "outlast.plugins.attached._assess.in_place:InPlace"
+    """The class that runs ``outlast assess --in-place`` on it."""
 
     @cached_property
     def _logs(self) -> HostLogs:

@@ -460,7 +460,12 @@ class AttachedSpec:
     def faults(self) -> tuple[str, ...]:
         """The names of the faults that are allowed."""
         named = [name for name in self._granted("faults") if name != "all"]
-        return tuple(dict.fromkeys((*named, *(self.offered_faults if ALL_FAULTS in self.allow else ()))))
+        return tuple(dict.fromkeys((*named, *(self._implied_faults if ALL_FAULTS in self.allow else ()))))
+
+    @property
+    def _implied_faults(self) -> tuple[str, ...]:
+        """The faults that ``faults=all`` allows."""
+        return self.offered_faults
 
     def _granted(self, kind: str) -> list[str]:
         return [grant.removeprefix(f"{kind}=") for grant in self.allow if grant.startswith(f"{kind}=")]

@@ -13,9 +13,13 @@ from outlast.plugins.kubernetes.pod_removal import _RefusedError
 
 
 async def check_neighbors(
-    kubectl: Kubectl, machine: str, own_uids: Collection[str], allowed: Collection[str]
+    kubectl: Kubectl,
+    machine: str,
+    own_uids: Collection[str],
+    allowed: Collection[str],
+    fault: str = "node_drain",
 ) -> str:
-    """Describe the other databases that a cordon would affect. Raises UnavailableError unless all are allowed."""
+    """Describe the other databases that a node's fault would affect. Raises UnavailableError unless all are allowed."""
     try:
         found = await _databases(kubectl, machine, own_uids)
     except KubectlError as error:
@@ -24,11 +28,12 @@ async def check_neighbors(
         found = {"*": "unknown, because Kubernetes does not permit you to list pods in all namespaces"}
     if not found:
         return f"no other database was found on the node {machine}"
-    affected = f"other databases that a cordon of the node {machine} may affect: {'; '.join(found.values())}"
+    what = "cordon" if fault == "node_drain" else "partition"
+    affected = f"other databases that a {what} of the node {machine} may affect: {'; '.join(found.values())}"
     if "*" not in allowed and found.keys() - allowed:
         raise _RefusedError(
-            f"node_drain was refused; {affected}",
-            hint="an operator may move every primary off a cordoned node; to accept that, set "
+            f"{fault} was refused; {affected}",
+            hint="an operator may move every primary off that node; to accept that, set "
             f"kubernetes.drain_may_affect to {json.dumps(sorted({*allowed, *found}))} in the cluster file and "
             "attach it again with the same --allow options",
         )

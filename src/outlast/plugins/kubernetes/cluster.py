@@ -21,7 +21,7 @@ from outlast.plugins.kubernetes import rbac
 from outlast.plugins.kubernetes.ephemeral import USES, EphemeralAgents
 from outlast.plugins.kubernetes.fault_table import FAULTS
 from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.link import LOOPBACK, Destination, LinkSettings, link_of
+from outlast.plugins.kubernetes.link import LOOPBACK, TICK_S, Destination, LinkSettings, link_of
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
 from outlast.plugins.kubernetes.run_watch import WATCHES, RunWatch
@@ -29,6 +29,7 @@ from outlast.plugins.kubernetes.secret_passfile import SecretPassfile, variable_
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 from outlast.systems.on_demand import on_demand
 from outlast.systems.remote import CollectedLogs
+from outlast.systems.wait import stop_polling
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from outlast.plugins.kubernetes.relay_manifest import RelayPlan
     from outlast.plugins.postgres.servers.remote_probe import ServerSighting
     from outlast.systems.base import ClusterView
+    from outlast.systems.probes import ObservationSink
     from outlast.workloads.config import WorkerConfig
 
 LOG: Final = logging.getLogger(__name__)
@@ -56,6 +58,7 @@ class KubernetesCluster(AttachedCluster):
     attached: KubernetesSpec
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
+    _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
     """Through the relay, more frequent probes of the servers would cost as much CPU time as the workload."""
@@ -107,6 +110,10 @@ class KubernetesCluster(AttachedCluster):
         await self.link.open(self._needs)
         return await self.link.relay_plan()
 
+    def keeping_relay(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Keep one relay for all runs in a with block, and remove it afterwards. Raises UnavailableError."""
+        return self.link.held(self._needs)
+
     async def make_way(self, targets: Sequence[str]) -> None:
         """Move the relay off the Kubernetes nodes of the targets, unless all database pods run on those nodes."""
         pods = await self.pods()
@@ -156,6 +163,13 @@ class KubernetesCluster(AttachedCluster):
     async def view(self) -> ClusterView:
         """Return the cluster's current state. If it is unhealthy, this includes why any pods are not running."""
         view = await super().view()
+        pods = self.link.watch.pods
+        # A Service leaves out a pod that is not ready, and an operator does not promote it.
+        unready = [
+            node.host for node in self.attached.nodes if node.host in pods and not pods[node.host].ready
+        ]
+        if unready and not view.missing:
+            return replace(view, ready=False, missing=f"the pod {unready[0]} is not ready")
         reasons = [reason for node in self.attached.nodes if (reason := self._not_running(node.host))]
         return (
             replace(view, missing=f"{view.missing} ({'; '.join(reasons)})")
@@ -163,11 +177,33 @@ class KubernetesCluster(AttachedCluster):
             else view
         )
 
+    async def observe(self, node: str, sink: ObservationSink) -> None:
+        """Sample a server until cancelled, and let go of it when its pod is deleted.
+
+        A smart shutdown waits for every session, so the probe's own would prolong the outage that it measures.
+        """
+        name = self.attached.node(node).host
+
+        async def wait_until(*, terminating: bool) -> None:
+            while True:  # the watch belongs to another thread's event loop
+                pod = self.link.watch.pods.get(name)
+                if (pod is not None and pod.terminating) == terminating:
+                    return
+                await asyncio.sleep(TICK_S)
+
+        while True:
+            sampling = asyncio.create_task(super().observe(node, sink))
+            try:
+                await wait_until(terminating=False)
+                await wait_until(terminating=True)
+            finally:
+                await stop_polling(sampling)
+
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
         """Reserve the cluster for the duration of a with block. The relay is removed last."""
         await self.check_access()
-        async with self.link.held(self._needs), super().reserve(faults=faults):
+        async with self.keeping_relay(), super().reserve(faults=faults):
             names, known = set(await self.link.pods()), {node.host for node in self.attached.nodes}
             self.link.bystanders = names - known if known <= names else ()
             if faults:

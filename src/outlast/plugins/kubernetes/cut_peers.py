@@ -17,6 +17,7 @@ from outlast.plugins.kubernetes.pod import Pod
 DCS: Final = "dcs"
 """The DCS in a rule that uses names. It means the API server, or all members of an external DCS."""
 API_SERVER: Final = "the API server"
+OPERATOR: Final = "the operator"
 
 Server = tuple[str, int]
 """An address and a port."""
@@ -46,6 +47,7 @@ class PodPeers:
             address, not a peer's.
         primary_service: The name of the Service that routes to the primary. It may have no selector.
         dcs_name: The name of the DCS in messages.
+        operator: The addresses of an operator that asks the pods for their state. It is cut off with the DCS.
     """
 
     ports: Mapping[str, int]
@@ -53,6 +55,7 @@ class PodPeers:
     services: Sequence[Mapping[str, Any]] = ()
     primary_service: str = ""
     dcs_name: str = API_SERVER
+    operator: Sequence[str] = ()
 
     def dcs_peer(self, address: str, port: int) -> str:
         """Return the name of one DCS endpoint."""
@@ -74,7 +77,7 @@ class PodPeers:
                 for peer, address, port, ports in self._ends(rule, peers, target, pods, usual_ports):
                     ends = (pods[target].address, address) if is_sent else (address, pods[target].address)
                     cut = replace(rule, sources=ends[:1], destinations=ends[1:], ports=ports)
-                    can_probe = address != ANY_SERVER and (not ports or port in ports)
+                    can_probe = address != ANY_SERVER and peer != OPERATOR and (not ports or port in ports)
                     links.append(PodLink(peer, cut, (address, port) if can_probe else None))
         return links
 
@@ -90,6 +93,8 @@ class PodPeers:
         for address, port in self.dcs if DCS in peers else ():
             if usual_ports or not ports or port in ports:
                 yield self.dcs_peer(address, port), address, port, (port,)
+        for address in self.operator if DCS in peers and (usual_ports or not ports) else ():
+            yield OPERATOR, address, 0, ()
         is_alone = set(self.ports) <= {target, *peers}
         for service in self.services:
             name, spec = service["metadata"]["name"], service["spec"]

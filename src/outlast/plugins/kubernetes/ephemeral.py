@@ -120,6 +120,7 @@ class EphemeralAgents:
     Attributes:
         refusals: Why Kubernetes rejects each kind of container. ``survey`` fills it in.
         held: The active faults, by the keys of their actions.
+        on_nodes: The agents that run in the network of a Kubernetes node, by its name.
         peers: The addresses that partitions block, or None until the first partition looks them up.
         knows_api_service: Whether ``peers`` includes the API server's Service, whose address is read from
             inside a container.
@@ -135,6 +136,7 @@ class EphemeralAgents:
         self._surveyed: set[ContainerUse] = set()
         self.refusals: dict[ContainerUse, str] = {}
         self.held: dict[str, HeldFault] = {}
+        self.on_nodes: dict[str, CarriedAgent] = {}
         self.peers: PodPeers | None = None
         self.knows_api_service = self.knows_streaming = False
         self.policies = PolicyState()

@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+ALLOWED_BY_NAME: Final = ("kubelet_partition", "node_partition", "operator_stop")
+"""These disrupt other applications, so ``faults=all`` does not allow them."""
+OF_CLOUDNATIVE: Final = ("operator_stop", "rolling_update")
+"""No other operator offers these."""
+_ONLY_HERE: Final = ("node_drain", "pod_delete", "pod_evict", "pooler_delete", "rolling_update")
+
 FAULTS: Final[Mapping[str, str]] = {
-    "node_drain": "outlast.plugins.kubernetes.pod_faults:as_registered",
-    "pod_delete": "outlast.plugins.kubernetes.pod_faults:as_registered",
-    "pod_evict": "outlast.plugins.kubernetes.pod_faults:as_registered",
+    **dict.fromkeys((*_ONLY_HERE, *ALLOWED_BY_NAME), "outlast.plugins.kubernetes.pod_faults:as_registered"),
     "net_blackhole": "outlast.plugins.kubernetes.pod_cut:PodCut",
     "net_partition": "outlast.plugins.kubernetes.policy_cut:pod_partition",
     "process_kill": "outlast.plugins.kubernetes.pod_signal:PodSignal",

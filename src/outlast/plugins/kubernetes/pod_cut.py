@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
@@ -16,12 +17,16 @@ from outlast.net.netlink import encode_batch
 from outlast.net.ruleset import cut_table
 from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
 from outlast.plugins.attached.faults.steps import MachineAction
+from outlast.plugins.kubernetes._operator import operator_pods
 from outlast.plugins.kubernetes.cut_peers import API_SERVER, DCS, PodLink, PodPeers, api_endpoints, is_ipv4
 from outlast.plugins.kubernetes.ephemeral import POLL_S, HeldFault
 from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
 from outlast.timeout_scaling import scaled
+
+LOG: Final = logging.getLogger(__name__)
 
 _API_SERVICE: Final = (
     "import os;print(os.environ['KUBERNETES_SERVICE_HOST'],os.environ['KUBERNETES_SERVICE_PORT'])"
@@ -135,8 +140,27 @@ class PodCut(EphemeralFault):
                 await kubectl.items("services"),
                 self.cluster.section.service,
                 "the DCS" if external else API_SERVER,
+                await self._operator_addresses(),
             )
         return self.agents.peers
+
+    async def _operator_addresses(self) -> list[str]:
+        """Return where CloudNativePG's operator runs. It does not fail over while it reaches a healthy primary."""
+        if self.cluster.section.operator != "cloudnative-pg":
+            return []
+        try:
+            pods = await operator_pods(self.cluster.kubectl)
+        except KubectlError as error:
+            if error.failure is not KubectlFailure.FORBIDDEN:
+                raise
+            LOG.warning("note: you may not list pods in all namespaces, so the operator is not cut off")
+            return []
+        # In its node's network, the operator has the address from which the kubelet's probes come.
+        return [
+            pod.address
+            for pod in pods
+            if is_ipv4(pod.address) and not pod.document["spec"].get("hostNetwork")
+        ]
 
     async def _check_addresses(self) -> None:
         """Raise UnavailableError if the partition would miss a path between the pods or to their DCS."""

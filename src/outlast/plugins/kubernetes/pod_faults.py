@@ -14,11 +14,11 @@ from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number
-from outlast.faults.scope import Scope
+from outlast.faults.base import Effect, End, Fault, Injection, Param, flag, number
 from outlast.faults.targets import resolve
 from outlast.history.history import JSON, Ending
 from outlast.plugins.kubernetes import cordon
+from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_removal import (
@@ -43,26 +43,18 @@ KUBELET_S: Final = 15.0
 _WAIT: Final = "how long to keep retrying while a PodDisruptionBudget blocks the eviction"
 
 
-class PodFault(Fault):
+class PodFault(KubernetesFault):
     """Removes pods of an attached cluster in Kubernetes. The injection's details list them under ``pods``."""
 
-    mechanism = Mechanism.MANAGER
-    scope = Scope.NODES
     lasts = False
     probe_s = 2.0
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """The fault requires a cluster that runs in Kubernetes."""
-        if hasattr(cluster, "kubectl"):
-            return None
-        return "it requires a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Do a dry run before the workload starts, so that a request that would be rejected fails early."""
         rng = random.Random(0)
         try:
             injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
-            await self._make_room(_in_kubernetes(cluster), injection)
+            await self._make_room(in_kubernetes(cluster), injection)
         except _RefusedError as error:
             error.is_skippable = True
             raise
@@ -76,7 +68,7 @@ class PodFault(Fault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Record each pod's UID, and validate the requests with a server-side dry run."""
-        pods = await _in_kubernetes(cluster).pods()
+        pods = await in_kubernetes(cluster).pods()
         if absent := [target for target in targets if target not in pods]:
             raise HostError(f"no pod currently exists for {', '.join(absent)}")
         victims = [Victim.of(node, pods[node]) for node in self._hit(targets, pods)]
@@ -86,14 +78,14 @@ class PodFault(Fault):
             )
         details: dict[str, JSON] = {
             "pods": [asdict(victim) for victim in victims],
-            "mechanisms": list(await self._rehearse(_in_kubernetes(cluster), victims, params)),
+            "mechanisms": list(await self._rehearse(in_kubernetes(cluster), victims, params)),
         }
         return Injection(self.name, tuple(victim.node for victim in victims), params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Remove the pods, and wait until their servers have stopped."""
-        await self._make_room(_in_kubernetes(cluster), injection)
-        await self._remove(_in_kubernetes(cluster), injection)
+        await self._make_room(in_kubernetes(cluster), injection)
+        await self._remove(in_kubernetes(cluster), injection)
 
         async def running() -> str:
             effect = await PodFault.effective(self, cluster, injection)
@@ -109,7 +101,7 @@ class PodFault(Fault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Verify that each pod's UID is gone, or that the pod is Terminating and its server has stopped."""
-        seen = [await removal_evidence(_in_kubernetes(cluster), victim) for victim in _victims(injection)]
+        seen = [await removal_evidence(in_kubernetes(cluster), victim) for victim in _victims(injection)]
         return Effect(all(stopped for stopped, _ in seen), "; ".join(evidence for _, evidence in seen))
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
@@ -228,13 +220,13 @@ class NodeDrain(PodEvict):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Report the fault as leaked if something else has uncordoned a node."""
         for machine in _cordons(injection):
-            if not await cordon.is_cordoned(_in_kubernetes(cluster).kubectl, machine):
+            if not await cordon.is_cordoned(in_kubernetes(cluster).kubectl, machine):
                 return End(Ending.LEAKED, f"the node {machine} is not cordoned")
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Uncordon the nodes that this injection has cordoned."""
-        kubectl = _in_kubernetes(cluster).kubectl
+        kubectl = in_kubernetes(cluster).kubectl
         await _all(cordon.uncordon(kubectl, machine, mark) for machine, mark in _cordons(injection).items())
 
     def _hit(self, targets: Sequence[str], pods: Mapping[str, Pod]) -> Sequence[str]:
@@ -272,10 +264,6 @@ class NodeDrain(PodEvict):
 def as_registered(kind: Fault, _cluster: KubernetesCluster) -> Fault:
     """Return the registry's fault itself, for ``fault_table``: these faults have no other implementation."""
     return kind
-
-
-def _in_kubernetes(cluster: Cluster) -> KubernetesCluster:
-    return cast("KubernetesCluster", cluster)
 
 
 def _victims(injection: Injection) -> list[Victim]:

@@ -70,6 +70,15 @@ class Denial:
 
 _LIST_PODS: Final = Permission("list", "pods")
 _EVICT: Final = Permission("create", "pods/eviction")
+_NODE_STATE: Final = (
+    Permission("get", "nodes"),
+    Permission("get", "leases", "coordination.k8s.io", all_namespaces=True),
+)
+_SCALE_OPERATOR: Final = (
+    Permission("list", "pods", all_namespaces=True),
+    Permission("list", "deployments", "apps", all_namespaces=True),
+    Permission("patch", "deployments/scale", "apps", all_namespaces=True),
+)
 
 
 def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
@@ -100,6 +109,9 @@ def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
         "pod_evict": (_EVICT,),
         "node_drain": (_EVICT, *(Permission(verb, "nodes") for verb in ("get", "list", "patch")), *neighbors),
         **dict.fromkeys(("net_partition", "net_blackhole"), (Permission("list", "services"),)),
+        **dict.fromkeys(("node_partition", "kubelet_partition"), (*_NODE_STATE, *neighbors)),
+        "operator_stop": _SCALE_OPERATOR,
+        "rolling_update": (Permission("patch", "clusters", "postgresql.cnpg.io", section.resource),),
         CONTAINERS: tuple(Permission(verb, "pods/ephemeralcontainers") for verb in ("get", "patch")),
     }
 

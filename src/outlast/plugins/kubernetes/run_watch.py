@@ -17,6 +17,7 @@ from outlast.clock import now_ns
 from outlast.errors import OutlastError
 from outlast.files import write_atomic
 from outlast.hosts.base import Lab
+from outlast.plugins.kubernetes._cloudnative.section import SYSTEM as CLOUDNATIVE
 from outlast.plugins.kubernetes.events import events_since
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.log_file import PodLogFile
@@ -79,7 +80,8 @@ class RunWatch:
             "crunchy",
             "percona",
         )
-        self._system = PATRONI if runs_patroni else ""
+        is_cloudnative = cluster.section.operator == CLOUDNATIVE
+        self._system = PATRONI if runs_patroni else CLOUDNATIVE if is_cloudnative else ""
 
     @classmethod
     @contextlib.asynccontextmanager

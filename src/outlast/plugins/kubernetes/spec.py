@@ -12,7 +12,7 @@ from pydantic.dataclasses import dataclass
 from outlast.config.document import kind_of
 from outlast.config.fields import STRICT, Line, Port, problem
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
-from outlast.plugins.kubernetes.fault_table import FAULTS
+from outlast.plugins.kubernetes.fault_table import ALLOWED_BY_NAME, FAULTS, OF_CLOUDNATIVE
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "percona", "none"]
 
@@ -53,7 +53,8 @@ class KubernetesSection:
         password_variable: The environment variable in the pods' spec that holds the password, if no Secret
             does.
         relay_image: An image with Python 3.9 or newer. The default is the database's image, if that has Python.
-        drain_may_affect: The other databases whose node a drain may cordon, as NAMESPACE/NAME, or "*" for any.
+        drain_may_affect: The other databases whose node a drain or a partition may affect, as NAMESPACE/NAME, or "*"
+            for any.
     """
 
     context: Line
@@ -135,4 +136,9 @@ class KubernetesSpec(AttachedSpec):
     @property
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that need no hook."""
-        return ("backend_terminate", *FAULTS)
+        lacking = () if self.kubernetes.operator == "cloudnative-pg" else OF_CLOUDNATIVE
+        return ("backend_terminate", *(name for name in FAULTS if name not in lacking))
+
+    @property
+    def _implied_faults(self) -> tuple[str, ...]:
+        return tuple(name for name in self.offered_faults if name not in ALLOWED_BY_NAME)

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
+from pkgutil import resolve_name
 from typing import Final
 
 from outlast.clusters import lookup
@@ -61,6 +62,7 @@ _NOT_TRIED: Final = "Outlast never changes your cluster's configuration, so it h
 async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIterator[InPlace]:
     """Read an attached cluster, and keep other commands away from it for a with block. Raises OutlastError."""
     cluster = _attached_cluster(name)
+    place_type: type[InPlace] = resolve_name(cluster._in_place_type)
     stored = earlier.earlier_assessments(cluster.attached)
     resumed = earlier.to_resume(stored, request) if resume else None
     async with reserved(cluster, for_sessions=True):
@@ -71,7 +73,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
                 raise UnavailableError(error.message, hint=error.hint) from error
         elif trouble := await unit_trouble(cluster.attached):
             request.progress(f"the list has no failures of a service that is down: {trouble}")
-        deployment = await read_deployment(cluster.attached, request)
+        deployment = await place_type.read(cluster, request)
         if resumed and resumed.digest != deployment.digest:
             raise ConfigError(
                 f"the configuration of {name} has changed since its last assessment",
@@ -80,7 +82,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
             )
         earlier.note_configuration(request.store, cluster.attached, deployment.digest)
         done = earlier.judged_runs(resumed.assessment) if resumed else {}
-        yield InPlace(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
+        yield place_type(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
 
 
 def _attached_cluster(name: str) -> AttachedCluster:
@@ -92,11 +94,6 @@ def _attached_cluster(name: str) -> AttachedCluster:
         )
     cluster = lookup.attach(name, lookup.LOOK)
     assert isinstance(cluster, AttachedCluster)
-    if cluster.attached.platform:
-        raise UnavailableError(
-            f"--in-place does not support clusters on {cluster.attached.platform}",
-            hint=f"run single failures with outlast drill --lab {name}",
-        )
     return cluster
 
 
@@ -129,12 +126,17 @@ class InPlace(AttachedPlace):
     ) -> None:
         super().__init__(name, deployment.subject, deployment.names, request)
         self.title = f"in place, on the attached cluster {name}"
-        self._unread = deployment.unread
+        self.deployment = deployment
         self._done = dict(done)
         self._before = before
         self._health_timeout_s = HEALTH_TIMEOUT_S  # shorter after a run that has itself waited in vain
         self._left_down: set[str] = set()
         self._repmgr = repmgr_services(self.subject.spec, self.names)
+
+    @classmethod
+    async def read(cls, cluster: AttachedCluster, request: PlaceRequest) -> RunningDeployment:
+        """Return what the cluster runs. Raises OutlastError."""
+        return await read_deployment(cluster.attached, request)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
         """Put the failures that have already run first, so that another interruption cannot lose their results."""
@@ -181,11 +183,11 @@ class InPlace(AttachedPlace):
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Add what only the hosts' files would have put on the list."""
-        if not self._unread:
+        if not self.deployment.unread:
             return super().untested(spec)
         what = "The review, and the failures of proxies, virtual addresses and the DCS"
         return [
-            UntestedItem(what, f"the hosts' files were not read: {self._unread}"),
+            UntestedItem(what, f"the hosts' files were not read: {self.deployment.unread}"),
             *super().untested(spec),
         ]
 
@@ -196,9 +198,9 @@ class InPlace(AttachedPlace):
             raise ConfigError(
                 "the last assessment has tested every failure", key="--resume", hint="omit it to start again"
             )
-        return replace(
-            plan, failures=failures, caveat="" if self.cluster().attached.manager_program else _NO_REJOIN
-        )
+        attached = self.cluster().attached
+        rejoins = attached.manager_program or attached.platform
+        return replace(plan, failures=failures, caveat="" if rejoins else _NO_REJOIN)
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Return the result that a resumed assessment has, or else run the drill."""

@@ -19,6 +19,7 @@ from outlast.experiments.campaigns.executor import run_end
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference
+from outlast.history._review import ReviewItem
 from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history.assessment import Assessment, UntestedItem
 from outlast.plugins._stack.failures import StackFailures
@@ -128,6 +129,13 @@ class AttachedPlace:
         of_labs = list(catalog.untested_on_sealed_hosts())
         return [item for item in catalog.untested() if item not in of_labs]
 
+    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        """Return the review of what a cluster runs, or None if there is nothing to review."""
+        return system(spec.system)._review(spec)
+
+    async def start(self) -> None:
+        """Do what only an assessment that really runs needs. Raises OutlastError."""
+
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
         """Return the part of a plan that has yet to run, which is all of it."""
         return plan
@@ -138,7 +146,7 @@ class AttachedPlace:
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Wait until the cluster is healthy, and run the drill as ``outlast drill --lab`` does."""
-        primary = await self.usable_primary()
+        primary = await self.primary_for(run)
         try:
             return await self._drilled(self._aimed(run, primary), run)
         except OutlastError as error:
@@ -185,6 +193,10 @@ class AttachedPlace:
         if hosts and not hosts.unchecked and not any(problem.is_error for problem in hosts.problems):
             self._sound_hosts = hosts
         return run_end_of(result.report())
+
+    async def primary_for(self, run: PlacedRun) -> str:
+        """Make the cluster ready for a run, and return its primary. Raises PlaceUnusableError, UnavailableError."""
+        return await self.usable_primary()
 
     async def usable_primary(self) -> str:
         """Wait until the next failure may run, and return the primary. Raises PlaceUnusableError."""

@@ -49,12 +49,16 @@ class RunningDeployment:
         names: The attached name of each of its hosts.
         digest: Changes with the configuration, but not with the roles of the nodes.
         unread: Why the hosts' files were not read, or "".
+        has_pooler: In Kubernetes, whether the clients' Service leads to a pooler.
+        review: In Kubernetes, that of the operator's resources.
     """
 
     subject: AssessedCluster
     names: Mapping[str, str]
     digest: str
     unread: str = ""
+    has_pooler: bool = False
+    review: tuple[ReviewItem, ...] | None = None
 
 
 async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> RunningDeployment:
@@ -152,7 +156,7 @@ def _digest_of_files(directory: Path) -> str:
             kept = [line for line in _CHANGES_BY_ITSELF.sub("", text).splitlines() if line.strip()]
             if kept and _WRITTEN_BY_PATRONI not in text:
                 lines[str(path.relative_to(directory))] = sorted(kept) if path.parent == directory else kept
-    return _digest(lines)
+    return digest_of(lines)
 
 
 async def _translated(attached: AttachedSpec, reason: str) -> RunningDeployment:
@@ -163,8 +167,11 @@ async def _translated(attached: AttachedSpec, reason: str) -> RunningDeployment:
     document = to_document(subject.spec)
     settings = {key: value for key, value in document.items() if key not in ("nodes", "differences")}
     spec = replace(subject.spec, differences=())
-    return RunningDeployment(replace(subject, spec=spec, warnings=(warning,)), {}, _digest(settings), reason)
+    return RunningDeployment(
+        replace(subject, spec=spec, warnings=(warning,)), {}, digest_of(settings), reason
+    )
 
 
-def _digest(content: object) -> str:
+def digest_of(content: object) -> str:
+    """Return the digest of a configuration that JSON can hold."""
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

@@ -1,0 +1,193 @@
+"""The failures that an assessment tests in Kubernetes, the gentlest first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.config.loader import stored_drill
+from outlast.history.assessment import UntestedItem
+from outlast.plugins.kubernetes._cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
+from outlast.plugins.kubernetes._faults.rolling_update import SUPERVISED
+from outlast.plugins.kubernetes.operators.cloudnative import NODE_LOSS_S
+from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
+from outlast.systems.assessment import FailureMode
+
+BEYOND_NAMESPACE: Final = ("node_drain", "node_partition", "kubelet_partition", "operator_stop")
+"""The faults that the user must allow by name."""
+
+_CLIENTS: Final = 2
+_RECOVERY_S: Final = 180.0
+_POD_RESTART_S: Final = 45
+"""A generous time for an operator to replace one pod."""
+_ONSET_S: Final = 5
+"""By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
+_AFTERWARDS_S: Final = 15
+"""How long the workload goes on after that wait, unless the cluster is healthy sooner."""
+_OPERATOR_DOWN_S: Final = 20
+_NEEDS_OPERATOR: Final = "CloudNativePG cannot fail over, or replace a pod, while its operator is down"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailureList:
+    """The list for one cluster.
+
+    Attributes:
+        failover_s: The longest time from the end of the primary's server until another one serves.
+        cloudnative: The settings, if CloudNativePG runs the cluster.
+    """
+
+    nodes: int
+    failover_s: float
+    has_pooler: bool
+    cloudnative: ClusterSettings | None = None
+
+    @classmethod
+    def of_cloudnative(cls, spec: ClusterSpec) -> FailureList:
+        """Return the list for a cluster of the system ``cloudnative-pg``."""
+        settings = ClusterSettings.of(spec)
+        return cls(
+            nodes=len(spec.nodes),
+            failover_s=settings.failover_s,
+            has_pooler=settings.has_pooler,
+            cloudnative=settings,
+        )
+
+    def failures(self) -> Iterator[FailureMode]:
+        """Yield the failures. Those beyond the namespace come last."""
+        if self.has_pooler:
+            yield self._survived(
+                "pooler-lost", "A pod of the pooler is lost", step("pooler_delete", "primary", 0)
+            )
+        if self.nodes > 1:
+            evict = step("pod_evict", "one-standby", 0)
+            yield self._survived("standby-evict", "A standby's pod is evicted", evict)
+            cut = step("net_partition", "one-standby", BRIEF_S)
+            yield self._survived("standby-partition", "A standby's pod is cut off from the network", cut)
+            move: Step = {"at": START_S, "action": "switchover", "on": "primary"}
+            yield self._failure(
+                "switchover", "A planned switchover", [move], self.failover_s, leader_changes=1
+            )
+        kill = step("process_kill", "primary", _ONSET_S, process="postgres")
+        yield self._failure("postgres-kill", "PostgreSQL crashes on the primary", [kill], self.failover_s)
+        yield self._pod_delete()
+        if self.cloudnative and not self._is_supervised:
+            yield self._rolling_update()
+        if self.nodes > 1:
+            yield self._partition()
+        yield from self._beyond_namespace()
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Yield what a user would expect and the list leaves out."""
+        if self.nodes == 1:
+            yield UntestedItem(
+                "A switchover, a drain, and the failures of a standby", "there is only one instance"
+            )
+        if not self.cloudnative:
+            yield UntestedItem(
+                "A rolling update, and a failover while the operator is down", "these need CloudNativePG"
+            )
+        elif self._is_supervised:
+            yield UntestedItem("A rolling update", SUPERVISED)
+        yield UntestedItem(
+            "A primary that hangs", "attach the cluster, and run `outlast drill primary-pause`"
+        )
+        yield UntestedItem(
+            "The loss of a zone, of two instances at once, or of the control plane",
+            "the list takes away one pod or one node at a time",
+        )
+        yield UntestedItem(
+            "Full or slow volumes, backups, and the WAL archive", "no failure touches them; see the review"
+        )
+        yield UntestedItem(
+            "Your application's driver and timeouts", "the assessment uses Outlast's own clients"
+        )
+
+    @property
+    def _is_supervised(self) -> bool:
+        return self.cloudnative is not None and self.cloudnative[UPDATE_STRATEGY] == "supervised"
+
+    @property
+    def _shutdown_s(self) -> float:
+        return self.cloudnative.smart_shutdown_s if self.cloudnative else 0
+
+    def _pod_delete(self) -> FailureMode:
+        delete = step("pod_delete", "primary", _ONSET_S)
+        failure = self._failure("pod-delete", "The primary's pod is deleted", [delete], _AFTERWARDS_S)
+        return replace(failure, extra_outage_s=self._shutdown_s)
+
+    def _rolling_update(self) -> FailureMode:
+        longest_s = self.nodes * _POD_RESTART_S
+        title = "The operator restarts every instance in turn, as for an update"
+        failure = self._failure(
+            "rolling-update", title, [step("rolling_update", "primary", _ONSET_S)], longest_s
+        )
+        return replace(failure, extra_outage_s=self._shutdown_s)
+
+    def _partition(self) -> FailureMode:
+        """The partition outlasts the failover, so that clients can write to both sides."""
+        detection_s = self.cloudnative.liveness_s if self.cloudnative else 0
+        held_s = self.failover_s + 3 + (detection_s if self._shutdown_s else 0)
+        title = "The primary's pod is cut off from everything but its clients"
+        cut = step("net_partition", "primary", held_s)
+        failure = self._failure("primary-partition", title, [cut], held_s + _AFTERWARDS_S, pinned=True)
+        return replace(failure, needs_failover=True, extra_outage_s=detection_s + self._shutdown_s)
+
+    def _beyond_namespace(self) -> Iterator[FailureMode]:
+        detection_s = NODE_LOSS_S if self.cloudnative else 0
+        longest_s = self.failover_s + _AFTERWARDS_S
+        if self.nodes > 1:
+            drain = step("node_drain", "primary", "after_failover")
+            yield self._failure("node-drain", "The primary's node is drained", [drain], longest_s)
+        lost = step("node_partition", "primary", "after_failover", kill=True)
+        failure = self._failure("node-lost", "The primary's node is lost", [lost], longest_s)
+        yield replace(failure, needs_failover=True, extra_outage_s=detection_s)
+        # Nothing happens until Kubernetes has marked the node as lost.
+        silent = step("kubelet_partition", "primary", NODE_LOSS_S + _ONSET_S)
+        title = "The kubelet on the primary's node loses the API server"
+        failure = self._failure(
+            "kubelet-partition", title, [silent], NODE_LOSS_S + _AFTERWARDS_S, pinned=True
+        )
+        yield replace(failure, extra_outage_s=detection_s)
+        if self.cloudnative:
+            yield self._operator_down()
+
+    def _operator_down(self) -> FailureMode:
+        steps = [
+            step("operator_stop", "primary", BRIEF_S + _OPERATOR_DOWN_S),
+            step("pod_delete", "primary", 0, START_S + BRIEF_S, force=True),
+        ]
+        title = "The primary's pod is lost while the operator is down"
+        longest_s = BRIEF_S + _OPERATOR_DOWN_S + self.failover_s + _AFTERWARDS_S
+        failure = self._failure("operator-down", title, steps, longest_s, outage_s=_OPERATOR_DOWN_S)
+        return replace(failure, unavoidable=_NEEDS_OPERATOR)
+
+    def _survived(self, name: str, title: str, fault: Step) -> FailureMode:
+        """Return a failure that the primary should survive."""
+        failure = self._failure(name, title, [fault], BRIEF_S + WATCH_S, leader_changes=0)
+        return replace(failure, drill=replace(failure.drill, until="duration"), tolerated=True)
+
+    def _failure(
+        self,
+        name: str,
+        title: str,
+        steps: list[Step],
+        longest_s: float,
+        *,
+        pinned: bool = False,
+        **checks: float,
+    ) -> FailureMode:
+        """Return a failure whose workload ends once the cluster has recovered, or after ``longest_s`` and that wait."""
+        document: Step = {
+            "name": name,
+            "title": title,
+            "workload": {"append": {"clients": {"follow": _CLIENTS, "pinned": pinned}, "rate": RATE_PER_S}},
+            "timeline": list(steps),
+            "duration": START_S + longest_s,
+            "until": "recovered",
+            "recovery": _RECOVERY_S,
+            "checks": {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": self.nodes > 1, **checks},
+        }
+        return FailureMode(drill=stored_drill(document, f"failure {name}"))

@@ -1,0 +1,286 @@
+"""Turns the user's resources into a copy that cannot reach production.
+
+A key is kept only if it is known to be safe, so that a field of a newer operator cannot open a way out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from outlast.config.formats.base import Path
+from outlast.errors import ConfigError
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins.kubernetes._assess.manifest import UserManifest
+from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
+
+_NO_BACKUP: Final = "the copy makes no backup and archives no WAL"
+_NO_SOURCE: Final = "the copy connects to no other cluster or object store"
+_NO_IDENTITY: Final = "the copy has no cloud identity, and gets a service account from the operator"
+_OWN_SECRET: Final = "the copy has only the passwords and certificates that the operator generates"
+_NOT_EXPOSED: Final = "the copy has only Services that are internal to Kubernetes"
+_NOT_SCRAPED: Final = "the copy is not monitored"
+_LEFT_OUT: Final = "left out, because it could give the copy access to something outside its namespace"
+_UNKNOWN: Final = "left out, because Outlast does not know whether it is safe"
+
+_CLUSTER_REMOVED: Final[Mapping[str, str]] = {
+    "backup": _NO_BACKUP,
+    "plugins": f"the copy runs no plugin, so {_NO_BACKUP}",
+    "externalClusters": _NO_SOURCE,
+    "replica": _NO_SOURCE,
+    "serviceAccountName": _NO_IDENTITY,
+    "serviceAccountTemplate": _NO_IDENTITY,
+    "envFrom": _LEFT_OUT,
+    "projectedVolumeTemplate": _LEFT_OUT,
+    "certificates": _OWN_SECRET,
+    "superuserSecret": _OWN_SECRET,
+    "imagePullSecrets": "the copy has none of your Secrets, so the nodes must be able to pull the image",
+    "priorityClassName": "the copy has the default priority, so that it preempts no other pod",
+    "managed.services.additional": _NOT_EXPOSED,
+    "monitoring.enablePodMonitor": _NOT_SCRAPED,
+    "monitoring.customQueriesSecret": _NOT_SCRAPED,
+    "postgresql.ldap": "the copy connects to no directory server",
+    "bootstrap.initdb.import": _NO_SOURCE,
+    "bootstrap.initdb.secret": _OWN_SECRET,
+}
+_CLUSTER_KEPT: Final = (
+    *("instances", "imageName", "imageCatalogRef", "imagePullPolicy", "description", "logLevel", "bootstrap"),
+    *("postgresql", "postgresUID", "postgresGID", "enableSuperuserAccess", "managed", "monitoring", "env"),
+    *(
+        "minSyncReplicas",
+        "maxSyncReplicas",
+        "replicationSlots",
+        "probes",
+        "livenessProbeTimeout",
+        "primaryLease",
+    ),
+    *("startDelay", "stopDelay", "smartShutdownTimeout", "switchoverDelay", "failoverDelay"),
+    *("primaryUpdateMethod", "primaryUpdateStrategy", "enablePDB", "nodeMaintenanceWindow"),
+    *("storage", "walStorage", "tablespaces", "ephemeralVolumeSource", "ephemeralVolumesSizeLimit"),
+    *("affinity", "topologySpreadConstraints", "schedulerName", "resources", "inheritedMetadata"),
+    *("podSecurityContext", "securityContext", "seccompProfile", "podSelectorRefs"),
+)
+_POOLER_KEPT: Final = ("cluster", "type", "instances", "deploymentStrategy", "pgbouncer", "template")
+_POOLER_REMOVED: Final[Mapping[str, str]] = {
+    "serviceTemplate": _NOT_EXPOSED,
+    "serviceAccountName": _NO_IDENTITY,
+    "monitoring": _NOT_SCRAPED,
+}
+_PGBOUNCER_KEPT: Final = ("poolMode", "parameters", "pg_hba", "paused", "image", "imageCatalogRef")
+_POD_KEPT: Final = (
+    *("containers", "affinity", "topologySpreadConstraints", "nodeSelector", "tolerations"),
+    *("terminationGracePeriodSeconds", "securityContext"),
+)
+_CONTAINER_KEPT: Final = (
+    *("name", "image", "imagePullPolicy", "resources", "securityContext"),
+    *("livenessProbe", "readinessProbe", "startupProbe"),
+)
+_CLAIM_KEPT: Final = (
+    "accessModes",
+    "resources",
+    "storageClassName",
+    "volumeMode",
+    "volumeAttributesClassName",
+)
+_SCRIPTS: Final = ("postInitSQL", "postInitApplicationSQL", "postInitTemplateSQL")
+
+_HARMLESS_VARIABLE: Final = re.compile(r"TZ|LANG|LC_[A-Z]+|GO[A-Z]+|MALLOC_[A-Z_]+|LD_LIBRARY_PATH")
+_HARMLESS_ANNOTATION: Final = re.compile(
+    r"(alpha\.)?cnpg\.io/(?!hibernation|fencedInstances|podPatch|reconcil)"
+)
+_ACTIVE_LABEL: Final = re.compile(r"identity|aadpodid|inject|istio|velero|backup|argocd|fluxcd")
+"""Labels to which another controller reacts. The others stay, because placement rules may select them."""
+_OUTSIDE_LOGIN: Final = re.compile(r"\s(ldap|radius|oauth|gss|pam)(\s|$)")
+_REACHES_OUT: Final = re.compile(
+    r"dblink\w*\s*\(|create\s+(subscription|server)|\b(to|from)\s+program|\w+://|\bhost\s*=|language\s+\w+u\b",
+    re.IGNORECASE,
+)
+_OUTSIDE_PARAMETER: Final = re.compile(r"\w+://|\bhost\s*=")
+
+
+@dataclass(frozen=True, slots=True)
+class IsolatedResources:
+    """What the copy consists of, in the order in which to apply it, and how that differs from the user's files."""
+
+    resources: list[dict[str, Any]]
+    differences: tuple[LabDifference, ...]
+
+
+def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> IsolatedResources:
+    """Return the copy of a Cluster, its Poolers and its ConfigMaps. Raises ConfigError.
+
+    Args:
+        provisioned: For each storage class of the test cluster, whether it creates new volumes. "" is the
+            default class.
+    """
+    cluster = ResourceCopy(manifest.cluster)
+    _isolate_cluster(cluster)
+    _use_new_volumes(cluster, provisioned)
+    _resolve_image(cluster, manifest)
+    config_maps = list({copy.original: copy for copy in _config_maps(cluster, manifest)}.values())
+    poolers = [_isolated_pooler(ResourceCopy(pooler)) for pooler in manifest.poolers]
+    for copy in (cluster, *poolers):
+        _isolate_metadata(copy, ("metadata",))
+        copy.refuse_variables()
+    copies = [*config_maps, cluster, *poolers]
+    differences = sorted(
+        (difference for copy in copies for difference in copy.differences),
+        key=lambda difference: (difference.file, difference.line or 0),
+    )
+    left_out = _not_applied(manifest, copies)
+    return IsolatedResources([copy.data for copy in copies], (*differences, *left_out))
+
+
+def _isolate_cluster(cluster: ResourceCopy) -> None:
+    _refuse_replica_cluster(cluster)
+    for setting, instead in _CLUSTER_REMOVED.items():
+        cluster.remove(("spec", *setting.split(".")), instead)
+    cluster.keep_only(("spec",), _CLUSTER_KEPT, _UNKNOWN, decisive=True)
+    _start_empty(cluster)
+    _isolate_metadata(cluster, ("spec", "inheritedMetadata"))
+    for role in cluster.entries("spec", "managed", "roles"):
+        cluster.remove((*role, "passwordSecret"), _OWN_SECRET)
+    cluster.remove_where(("spec", "env"), _is_unsafe_variable, _LEFT_OUT)
+    server = ("spec", "postgresql")
+    cluster.remove_where((*server, "pg_hba"), lambda line: _OUTSIDE_LOGIN.search(str(line)), _LEFT_OUT)
+    for parameter in cluster.entries(*server, "parameters"):
+        if _OUTSIDE_PARAMETER.search(str(cluster.get(*parameter))):
+            cluster.remove(parameter, _LEFT_OUT)
+    for script in _SCRIPTS:
+        # SQL can lower synchronous_commit for a role or a database.
+        initdb = ("spec", "bootstrap", "initdb")
+        cluster.remove_where(
+            (*initdb, script), lambda sql: _REACHES_OUT.search(str(sql)), _LEFT_OUT, decisive=True
+        )
+        cluster.remove((*initdb, f"{script}Refs", "secretRefs"), "this SQL is not run", decisive=True)
+
+
+def _is_unsafe_variable(variable: Any) -> bool:
+    is_plain = isinstance(variable, dict) and "valueFrom" not in variable
+    return not (is_plain and _HARMLESS_VARIABLE.fullmatch(str(variable.get("name"))))
+
+
+def _refuse_replica_cluster(cluster: ResourceCopy) -> None:
+    primary = cluster.get("spec", "replica", "primary")
+    own_name = cluster.get("spec", "replica", "self") or cluster.original.name
+    if cluster.get("spec", "replica", "enabled") or primary not in (None, "", own_name):
+        raise ConfigError(
+            "this is a replica cluster, which accepts no writes and follows another cluster",
+            file=cluster.original.file,
+            line=cluster.original.line_of("spec", "replica"),
+            hint="assess the primary cluster, or remove spec.replica to assess this one as if it were promoted",
+        )
+
+
+def _start_empty(cluster: ResourceCopy) -> None:
+    """Replace a restore or a clone with a new database of the same name."""
+    for method in cluster.entries("spec", "bootstrap"):
+        if method[-1] != "initdb":
+            names = {key: name for key in ("database", "owner") if (name := cluster.get(*method, key))}
+            cluster.remove(method, "the copy starts with an empty database")
+            cluster.get("spec", "bootstrap").setdefault("initdb", names)
+
+
+def _isolate_metadata(copy: ResourceCopy, path: Path) -> None:
+    instead = "left out, so that no other controller acts on the copy"
+    copy.remove_where((*path, "annotations"), lambda key: not _HARMLESS_ANNOTATION.match(str(key)), instead)
+    copy.remove_where((*path, "labels"), lambda key: _ACTIVE_LABEL.search(str(key)), instead)
+
+
+def _use_new_volumes(cluster: ResourceCopy, provisioned: Mapping[str, bool]) -> None:
+    storages: list[Path] = [("spec", "storage"), ("spec", "walStorage")]
+    storages += [(*tablespace, "storage") for tablespace in cluster.entries("spec", "tablespaces")]
+    claims = [(*storage, "pvcTemplate") for storage in storages]
+    claims.append(("spec", "ephemeralVolumeSource", "volumeClaimTemplate", "spec"))
+    for claim in claims:
+        cluster.keep_only(claim, _CLAIM_KEPT, "the copy gets new, empty volumes")
+    classes = [
+        *((*path, "storageClass") for path in storages),
+        *((*path, "storageClassName") for path in claims),
+    ]
+    for path in classes:
+        name = cluster.get(*path)
+        if name == "" or (name is not None and not provisioned.get(str(name))):
+            reason = "binds existing volumes" if name in ("", *provisioned) else "is not in the test cluster"
+            cluster.remove(path, f"the copy uses the default storage class, because this one {reason}")
+    for storage in filter(lambda path: cluster.get(*path), storages):
+        stated = cluster.get(*storage, "storageClass") or cluster.get(
+            *storage, "pvcTemplate", "storageClassName"
+        )
+        if not stated and not provisioned.get(""):
+            raise ConfigError(
+                "the copy needs new volumes, but the test cluster has no default storage class that creates them",
+                file=cluster.original.file,
+                line=cluster.original.line_of(*storage),
+                hint="mark one as the default, or set storageClass; see kubectl get storageclass",
+            )
+
+
+def _resolve_image(cluster: ResourceCopy, manifest: UserManifest) -> None:
+    """Name the image directly if its catalog is in the files, because catalogs are not applied."""
+    path = ("spec", "imageCatalogRef")
+    kind, name, major = (cluster.get(*path, key) for key in ("kind", "name", "major"))
+    for catalog in (found for found in manifest.beside_cluster(kind) if found.name == name):
+        for entry in catalog.get("spec", "images") or ():
+            if isinstance(entry, dict) and entry.get("major") == major:
+                cluster.remove(path, "the copy names the catalog's image directly")
+                cluster.data["spec"]["imageName"] = entry.get("image")
+                return
+    if kind == "ImageCatalog":
+        raise ConfigError(
+            f"the files have no ImageCatalog {name} with PostgreSQL {major}",
+            file=cluster.original.file,
+            line=cluster.original.line_of(*path),
+            hint="also pass the file that defines it",
+        )
+
+
+def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> Iterator[ResourceCopy]:
+    """Yield the ConfigMaps that the Cluster names, and remove the references that cannot be kept."""
+    available = {found.name: found for found in manifest.beside_cluster("ConfigMap")}
+    scripts = [("spec", "bootstrap", "initdb", f"{script}Refs", "configMapRefs") for script in _SCRIPTS]
+    for path in (*scripts, ("spec", "monitoring", "customQueriesConfigMap")):
+        for reference in cluster.entries(*path):
+            original = available.get(cluster.get(*reference, "name"))
+            if original is None:
+                cluster.remove(
+                    reference, "left out, because the files lack that ConfigMap", decisive=path in scripts
+                )
+            elif _REACHES_OUT.search(str(original.get("data", cluster.get(*reference, "key")))):
+                cluster.remove(reference, _LEFT_OUT, decisive=path in scripts)
+            else:
+                copy = ResourceCopy(original)
+                copy.data["metadata"] = {"name": original.name}
+                yield copy
+
+
+def _isolated_pooler(pooler: ResourceCopy) -> ResourceCopy:
+    for setting, instead in _POOLER_REMOVED.items():
+        pooler.remove(("spec", setting), instead)
+    pooler.keep_only(("spec",), _POOLER_KEPT, _UNKNOWN, decisive=True)
+    pooler.keep_only(("spec", "pgbouncer"), _PGBOUNCER_KEPT, _OWN_SECRET)
+    _isolate_metadata(pooler, ("spec", "template", "metadata"))
+    pod = ("spec", "template", "spec")
+    pooler.keep_only(pod, _POD_KEPT, _LEFT_OUT)
+    for container in pooler.entries(*pod, "containers"):
+        if pooler.get(*container, "name") == "pgbouncer":
+            pooler.keep_only(container, _CONTAINER_KEPT, _LEFT_OUT)
+        else:
+            pooler.remove(container, "the copy runs no sidecar")
+    return pooler
+
+
+def _not_applied(manifest: UserManifest, copies: list[ResourceCopy]) -> Iterator[LabDifference]:
+    """Yield one difference for each kind of resource that the copy lacks."""
+    applied = {copy.original for copy in copies}
+    first_of_kind = {found.kind: found for found in reversed(manifest.resources) if found not in applied}
+    for kind, found in sorted(first_of_kind.items()):
+        yield LabDifference(
+            file=found.file,
+            line=found.line_of("kind"),
+            yours=f"kind: {kind}",
+            lab="not applied",
+            decisive=False,
+        )

@@ -1,0 +1,96 @@
+"""What assessing a scratch copy and assessing in place have in common in Kubernetes."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.errors import ClusterError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.history.assessment import UntestedItem
+from outlast.plugins.attached._assess.place import AttachedPlace
+from outlast.plugins.kubernetes._assess.failures import BEYOND_NAMESPACE, FailureList
+from outlast.plugins.kubernetes._faults.node_cut import is_control_plane
+from outlast.plugins.kubernetes._operator import operator_pods, wait_for_operator
+from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
+from outlast.systems.assessment import FailureMode
+
+NODE_CUTS: Final = ("node_partition", "kubelet_partition")
+
+
+class KubernetesPlace(AttachedPlace, ABC):
+    """Runs the Kubernetes list on an attached lab."""
+
+    overhead_s = 15.0
+
+    @abstractmethod
+    def failure_list(self, spec: ClusterSpec) -> FailureList:
+        """Return the list for a cluster."""
+
+    @abstractmethod
+    def obstacle(self, failure: FailureMode) -> str:
+        """Return why a failure cannot run here, or ""."""
+
+    def cluster(self) -> KubernetesCluster:
+        cluster = super().cluster()
+        assert isinstance(cluster, KubernetesCluster)
+        return cluster
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Return the list. Leaving out any failure rules out a pass."""
+        return [
+            ExcludedFailure(failure, reason, shortens_list=True)
+            if (reason := self.obstacle(failure))
+            else failure
+            for failure in self.failure_list(spec).failures()
+        ]
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        return list(self.failure_list(spec).untested())
+
+    async def primary_for(self, run: PlacedRun) -> str:
+        """Also wait for the operator, and first move the primary off a node that must not be cut off."""
+        primary = await self.settled_primary()
+        if not any(step.fault in NODE_CUTS for step in run.drill.timeline):
+            return primary
+        cluster = self.cluster()
+        spared, pods = await _spared_machines(cluster), await cluster.pods()
+        if pods[primary].node not in spared:
+            return primary
+        others = [node for node, pod in pods.items() if pod.node not in spared]
+        reason = f"{pods[primary].node}, the primary's node, runs {spared[pods[primary].node]}"
+        if not others or not isinstance(cluster, ManagedKubernetesCluster):
+            raise UnavailableError(f"{reason}, and no standby is on a node that can be cut off")
+        self.request.progress(f"switching over to {others[0]}, because {reason}")
+        try:
+            await cluster.switchover(others[0])
+        except ClusterError as error:
+            raise UnavailableError(f"{reason}, and a switchover failed: {error.message}") from error
+        return await self.settled_primary()
+
+    async def settled_primary(self) -> str:
+        """Wait until the operator and the servers are healthy, and return the primary. Raises PlaceUnusableError."""
+        cluster = self.cluster()
+        if cluster.section.operator == "cloudnative-pg":
+            try:
+                await wait_for_operator(cluster.kubectl, cluster.section.resource)
+            except (ClusterError, UnavailableError) as error:
+                raise PlaceUnusableError(error.message, hint=error.hint) from error
+        return await self.usable_primary()
+
+
+def wide_faults(failure: FailureMode) -> list[str]:
+    """Return a failure's faults that reach beyond the namespace."""
+    return [step.fault for step in failure.drill.timeline if step.fault and step.fault in BEYOND_NAMESPACE]
+
+
+async def _spared_machines(cluster: KubernetesCluster) -> dict[str, str]:
+    """Return what else each such Kubernetes node runs. The loss of the operator is a failure of its own."""
+    nodes = await cluster.kubectl.items("nodes")
+    spared = {node["metadata"]["name"]: "the control plane" for node in nodes if is_control_plane(node)}
+    if cluster.section.operator == "cloudnative-pg":
+        machines = {pod.node for pod in await operator_pods(cluster.kubectl)}
+        spared |= dict.fromkeys(machines if len(machines) == 1 else (), "the operator")
+    return spared

@@ -1,0 +1,98 @@
+"""A copy of one of the user's resources that records each change as a difference."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Collection, Iterator
+from typing import Any, Final
+
+from outlast.config.formats.base import Path
+from outlast.errors import ConfigError
+from outlast.history._lab_differences import LabDifference
+from outlast.plugins._deployment.formats.manifests import ManifestResource
+
+_VARIABLE: Final = re.compile(r"\$\{[A-Za-z_]\w*(?:[:=-][^}]*)?\}|\{\{.*?\}\}")
+"""What Flux, envsubst or a template would have replaced."""
+
+
+class ResourceCopy:
+    """A resource to edit. Of its metadata, ``data`` has only the name, the labels and the annotations."""
+
+    def __init__(self, original: ManifestResource) -> None:
+        self.original = original
+        self.data: dict[str, Any] = json.loads(json.dumps(original.data))
+        self.data.pop("status", None)
+        metadata = self.get("metadata") or {}
+        self.data["metadata"] = {
+            key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata
+        }
+        self.differences: list[LabDifference] = []
+
+    def get(self, *path: str | int) -> Any:
+        """Return the value at a path, or None."""
+        value: Any = self.data
+        for key in path:
+            is_index = isinstance(value, list) and isinstance(key, int) and key < len(value)
+            value = value[key] if is_index else value.get(key) if isinstance(value, dict) else None
+        return value
+
+    def entries(self, *path: str | int) -> list[Path]:
+        """Return the paths of a list's items or a mapping's keys, the last first, so that each can be removed."""
+        value = self.get(*path)
+        keys = range(len(value)) if isinstance(value, list) else value if isinstance(value, dict) else ()
+        return [(*path, key) for key in reversed(keys)]
+
+    def note(self, path: Path, instead: str, *, decisive: bool = False) -> None:
+        """Record what the copy does instead of a setting. The value is never quoted, because it may be a secret."""
+        original = self.original
+        setting = ".".join(key for key in path if isinstance(key, str))
+        self.differences.append(
+            LabDifference(
+                file=original.file,
+                line=original.line_of(*path),
+                yours=f"{setting} of the {original.kind} {original.name}",
+                lab=instead,
+                decisive=decisive,
+            )
+        )
+
+    def remove(self, path: Path, instead: str, *, decisive: bool = False) -> None:
+        """Remove a setting if it is there. An empty one makes no difference."""
+        if (value := self.get(*path)) is not None:
+            del self.get(*path[:-1])[path[-1]]
+            if value:
+                self.note(path, instead, decisive=decisive)
+
+    def remove_where(
+        self, path: Path, is_unsafe: Callable[[Any], object], instead: str, *, decisive: bool = False
+    ) -> None:
+        """Remove some items of a list, or some keys of a mapping. is_unsafe gets the item, or the key."""
+        for entry in self.entries(*path):
+            if is_unsafe(entry[-1] if isinstance(entry[-1], str) else self.get(*entry)):
+                self.remove(entry, instead, decisive=decisive)
+
+    def keep_only(self, path: Path, keys: Collection[str], instead: str, *, decisive: bool = False) -> None:
+        """Remove all other keys of a mapping."""
+        self.remove_where(
+            path, lambda key: not isinstance(key, str) or key not in keys, instead, decisive=decisive
+        )
+
+    def refuse_variables(self) -> None:
+        """Raise ConfigError for a value that has yet to be substituted."""
+        for path, text in _texts(self.data, ()):
+            if found := _VARIABLE.search(text):
+                raise ConfigError(
+                    f"{found[0][:40]} has not been substituted",
+                    file=self.original.file,
+                    line=self.original.line_of(*path),
+                    hint="pass the manifest as it is applied, for example through flux build or envsubst",
+                )
+
+
+def _texts(value: Any, path: Path) -> Iterator[tuple[Path, str]]:
+    if isinstance(value, str):
+        yield path, value
+    elif isinstance(value, dict | list):
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _texts(item, (*path, key))

@@ -1,0 +1,222 @@
+"""``outlast assess FILE --kubernetes CONTEXT``: the failures happen on a copy, in a namespace of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from outlast.config import ClusterSpec
+from outlast.config.cluster import NODES_MAX
+from outlast.config.document import kind_of
+from outlast.config.formats.base import Path as KeyPath
+from outlast.errors import ConfigError, OutlastError, UnavailableError
+from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.history._lab_differences import described
+from outlast.history._review import REVIEW_KEY, ReviewItem
+from outlast.history.assessment import ConfigChange
+from outlast.plugins._stack.review.manifests import review_manifest
+from outlast.plugins._stack.subject import AssessedCluster
+from outlast.plugins.attached._assess.place import PlaceRequest
+from outlast.plugins.attached.spec import parse_grants
+from outlast.plugins.kubernetes._assess.context import ContextFacts, read_context
+from outlast.plugins.kubernetes._assess.failures import BEYOND_NAMESPACE, FailureList
+from outlast.plugins.kubernetes._assess.isolation import isolated
+from outlast.plugins.kubernetes._assess.manifest import STANDARD_INPUT, UserManifest
+from outlast.plugins.kubernetes._assess.place import NODE_CUTS, KubernetesPlace, wide_faults
+from outlast.plugins.kubernetes._assess.scratch_copy import ScratchCopy
+from outlast.plugins.kubernetes._cloudnative.settings import INSTANCES, ClusterSettings, stated_settings
+from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.systems.assessment import FailureMode
+
+_SECONDS_MAX: Final = 2**31 - 1
+_APPLY: Final = "Apply the changed Cluster as usual. The operator changes the running instances by itself."
+_RENDERED: Final = (
+    "The manifest came from standard input, so set these values in the files that it is rendered from."
+)
+
+
+@contextlib.asynccontextmanager
+async def scratch_place(
+    manifest: UserManifest, context: str, allow: Sequence[str], request: PlaceRequest
+) -> AsyncIterator[KubernetesPlace]:
+    """Plan a copy, and remove it after a with block if it was started. Raises OutlastError."""
+    if not context.strip():
+        raise ConfigError("must name a context", key="--kubernetes", hint="see kubectl config get-contexts")
+    grants = _grants(allow)
+    stated = _checked_settings(manifest)
+    place = _ScratchPlace(manifest, stated, await read_context(context), grants, request)
+    try:
+        yield place
+    finally:
+        await asyncio.shield(place.remove())
+
+
+def _checked_settings(manifest: UserManifest) -> dict[str, Any]:
+    """Return the Cluster's settings. Raises ConfigError for one with which no list can be made."""
+    cluster = manifest.cluster
+    stated = stated_settings(cluster.data)
+    for path, default in stated_settings({}).items():
+        value, least = stated[path], 1 if path == INSTANCES else 0
+        most = NODES_MAX if path == INSTANCES else _SECONDS_MAX
+        if type(default) is int and (type(value) is not int or not least <= value <= most):
+            raise ConfigError(
+                f"must be a number from {least} to {most}, got {kind_of(value)}",
+                file=cluster.file,
+                line=cluster.line_of(*path.split(".")),
+                key=path,
+                hint="pass the manifest as it is applied, with every variable substituted",
+            )
+    return stated
+
+
+def _grants(allow: Sequence[str]) -> tuple[str, ...]:
+    known = [f"faults={name}" for name in BEYOND_NAMESPACE]
+    with contextlib.suppress(ConfigError):
+        if set(grants := parse_grants(allow)) <= set(known):
+            return grants
+    raise ConfigError(
+        "takes the names of the faults that reach beyond the copy's namespace; all others need no permission",
+        key="--allow",
+        hint=f"to allow all four: --allow faults={','.join(BEYOND_NAMESPACE)}",
+    )
+
+
+class _ScratchPlace(KubernetesPlace):
+    """Runs each failure on the copy. A fix is applied to the running copy, as the user would apply it."""
+
+    tries_fixes = True
+
+    def __init__(
+        self,
+        manifest: UserManifest,
+        stated: Mapping[str, Any],
+        facts: ContextFacts,
+        grants: Sequence[str],
+        request: PlaceRequest,
+    ) -> None:
+        self.title = f"on a scratch copy in the Kubernetes context {facts.context}"
+        self._manifest, self._facts, self._grants, self.request = manifest, facts, grants, request
+        findings = self._findings(manifest)
+        self._corrections = {
+            path: value
+            for item, values in findings.items()
+            if item.severity == "error"
+            for path, value in values.items()
+        }
+        pooler = manifest.write_pooler
+        settings = ClusterSettings(
+            stated=stated,
+            version=facts.version,
+            has_pooler=pooler is not None,
+            corrections={".".join(map(str, path)): value for path, value in self._corrections.items()},
+        )
+        spec = replace(
+            settings.as_cluster(manifest.cluster.name),
+            differences=isolated(manifest, facts.provisioned).differences,
+            accept_differences=request.accept_differences,
+        )
+        warnings = [
+            f"the namespace {name} belongs to another assessment; if none is running, delete it"
+            for name in facts.leftovers
+        ]
+        files = tuple(source.file for source in manifest.sources)
+        self._copy = ScratchCopy(facts.context, grants, request.progress)
+        self._applied: Mapping[str, object] | None = None
+        """The fix that the copy has, or None if it has to be replaced."""
+        super().__init__(
+            self._copy.name, AssessedCluster(spec, tuple(warnings), files, self._changes), {}, request
+        )
+
+    def failure_list(self, spec: ClusterSpec) -> FailureList:
+        return FailureList.of_cloudnative(spec)
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
+        """Return the list. Raises UnavailableError for a fix that cannot be written into the manifest."""
+        self._fixed(ClusterSettings.of(spec).fix)
+        return super().failures(spec)
+
+    def obstacle(self, failure: FailureMode) -> str:
+        for fault in wide_faults(failure):
+            if fault in (*NODE_CUTS, "node_drain") and self._facts.workers < 2:
+                return "the test cluster needs at least two nodes besides its control plane"
+            if f"faults={fault}" not in self._grants:
+                return f"it reaches beyond the copy's namespace; add --allow faults={fault}"
+        return ""
+
+    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...]:
+        return tuple(self._findings(self._fixed(ClusterSettings.of(spec).fix)))
+
+    async def start(self) -> None:
+        """Start the copy. Raises ConfigError for a manifest that Kubernetes rejects, or PlaceUnusableError."""
+        self.request.progress(f"starting a copy in the namespace {self.lab}")
+        await self._copy.create(self._manifest)
+        for decisive in (True, False):
+            for line in described(self.subject.spec.differences, decisive=decisive):
+                self.request.progress(f"differs: {line}")
+        try:
+            await self._apply({})
+        except OutlastError as error:  # not a verdict: the isolation of the copy may be the reason
+            raise PlaceUnusableError(error.message, hint=error.hint) from error
+
+    async def primary_for(self, run: PlacedRun) -> str:
+        """Give the copy the run's fix, and replace a copy that a failure has damaged."""
+        if self._applied is not None:
+            try:
+                await self.settled_primary()
+            except PlaceUnusableError as error:
+                self.request.progress(f"replacing the copy: {error.message}")
+                self._applied = None
+        if self._applied != run.settings:
+            try:
+                await self._change_to(run.settings)
+            except OutlastError as error:
+                if run.settings:
+                    raise UnavailableError(f"the copy did not take the fix: {error.message}") from error
+                raise PlaceUnusableError(error.message, hint=error.hint) from error
+        return await super().primary_for(run)
+
+    async def remove(self) -> None:
+        await self._copy.remove()
+
+    async def _change_to(self, fix: Mapping[str, object]) -> None:
+        # Undoing a fix could leave its traces, such as a further instance.
+        if self._applied is None or not self._applied.keys() <= fix.keys():
+            await self._copy.remove()
+            self._copy = ScratchCopy(self._facts.context, self._grants, self.request.progress)
+            self.lab, self._applied = self._copy.name, None
+            self.request.progress(f"starting a fresh copy in the namespace {self.lab}")
+            await self._copy.create(self._manifest)
+        else:
+            self.request.progress("applying the fix to the copy")
+        await self._apply(fix)
+
+    async def _apply(self, fix: Mapping[str, object]) -> None:
+        manifest, self._applied = self._fixed(fix), None
+        await self._copy.apply(manifest, isolated(manifest, self._facts.provisioned).resources)
+        self._applied = fix
+
+    def _findings(self, manifest: UserManifest) -> Mapping[ReviewItem, Mapping[KeyPath, Any]]:
+        request = self.request
+        return review_manifest(
+            manifest.sources, manifest.cluster.name, rto_s=request.rto_s, ignore=request.ignore
+        )
+
+    def _fixed(self, fix: Mapping[str, object]) -> UserManifest:
+        """Return the user's files with a fix. Raises UnavailableError."""
+        values: dict[KeyPath, Any] = dict(self._corrections) if REVIEW_KEY in fix else {}
+        values |= {tuple(path.split(".")): value for path, value in fix.items() if path != REVIEW_KEY}
+        try:
+            return self._manifest.with_values(values)
+        except NotEditableError:
+            raise UnavailableError(f"Outlast cannot write it into {self._manifest.cluster.file}") from None
+
+    def _changes(self, fix: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+        try:
+            patch = self._manifest.patch_to(self._fixed(fix))
+        except (NotEditableError, UnavailableError):  # the report shows the settings themselves
+            return ()
+        is_rendered = self._manifest.cluster.file == STANDARD_INPUT
+        return (*patch, ConfigChange("", "", (_RENDERED, _APPLY) if is_rendered else (_APPLY,)))

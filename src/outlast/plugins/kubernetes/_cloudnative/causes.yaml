@@ -1,0 +1,114 @@
+# Rules that identify the cause of a failure from the logs of CloudNativePG's instances. The operator's own log is not
+# collected. The format is in checkers/causes/rules.py. Source of the messages: CloudNativePG 1.30.
+steps:
+  detection: {log: cloudnative-pg, node: other, match: 'INFO: (Acquiring primary lease|Setting myself as primary)'}
+  election: {log: cloudnative-pg, node: other, match: 'INFO: Setting myself as primary'}
+
+remedies:
+  asynchronous-replication:
+    - &synchronous
+      text: >-
+        Set spec.postgresql.synchronous to {{method: any, number: 1, dataDurability: required}}, with at least three
+        instances.
+      risk: Writes stop while no standby is connected.
+  promoted-standby-lacked-commits:
+    - text: Set spec.postgresql.synchronous.failoverQuorum to true.
+      risk: The operator then does not fail over unless it reaches enough standbys to find every commit.
+  synchronous-standby-wait: &spare-standby
+    - text: Run at least one more standby than spec.postgresql.synchronous.number.
+      risk: none
+  synchronous-standby-wait-none-left: *spare-standby
+  new-primary-waits-for-standby: *spare-standby
+
+rules:
+  - id: isolated-primary-not-stopped
+    explains: [two-writers, lost-writes]
+    facts: [late-writes]
+    cause: >-
+      {node} noticed that it was isolated, but that only failed its liveness probe. The kubelet then asked for a smart
+      shutdown, in which open sessions go on committing for up to smartShutdownTimeout; {outcome}.
+    when:
+      - &isolated
+        {log: cloudnative-pg, node: subject, at: until-end, match: 'Instance connectivity error - liveness probe failing'}
+      - {log: postgresql, node: subject, at: until-end, match: 'received smart shutdown request'}
+    quote: &promoted
+      - {log: postgresql, node: other, match: 'selected new timeline ID'}
+    remedy:
+      - &no-smart-shutdown
+        text: Set spec.smartShutdownTimeout to 0.
+        risk: A server that is stopping ends its sessions at once, so transactions in progress are rolled back.
+      - *synchronous
+    permanent: true
+
+  - id: operator-down
+    explains: [outage, no-failover]
+    cause: The operator was down, and only it replaces a pod or promotes a standby; {outcome}.
+    when:
+      - {log: fault, lasting: true, timer: true, match: '^operator_stop'}
+    remedy:
+      - text: Run two replicas of the operator, on different nodes.
+        risk: none
+    permanent: true
+
+  - id: kubelet-lost
+    explains: [outage, no-failover]
+    cause: >-
+      Kubernetes took the node of {node} for lost, and removed the pod from the Service although its server was
+      healthy; {outcome}.
+    when:
+      - {log: fault, node: subject, match: '^kubelet_partition'}
+    quote: *promoted
+
+  - id: node-marked-lost
+    explains: [outage]
+    facts: [takeover]
+    cause: >-
+      The operator acts only once Kubernetes has marked the node of {node} as lost, which takes up to 55 s by
+      default. The standby then waits for the primary's lease to expire; {outcome}.
+    when:
+      - {log: fault, node: subject, at: start, match: '^(node_partition|host_power_off)'}
+      - {log: cloudnative-pg, node: other, at: second-half, match: 'INFO: Acquiring primary lease'}
+    quote:
+      - &acquired {log: cloudnative-pg, node: other, match: 'INFO: Acquired primary lease'}
+    remedy:
+      - text: >-
+          No setting of the Cluster shortens the detection. It takes a lower node-monitor-grace-period in the control
+          plane, which managed services do not offer.
+        risk: A lower period turns a brief hiccup of a node into a failover.
+
+  - id: isolated-primary-replaced-late
+    explains: [outage]
+    facts: [new-primary]
+    cause: >-
+      The operator replaced the isolated {node} only after its liveness probe and then its readiness probe had failed,
+      and its lease had expired; {outcome}.
+    when:
+      - *isolated
+      - {log: cloudnative-pg, node: other, match: 'INFO: Acquiring primary lease'}
+    quote:
+      - {log: cloudnative-pg, node: subject, at: until-end, match: 'INFO: Received termination signal'}
+      - *acquired
+
+  - id: isolated-primary-not-replaced
+    explains: [outage, no-failover]
+    facts: [primary-stayed]
+    cause: >-
+      {node} was cut off, but the kubelet's probes still passed, and the operator does not replace a primary whose pod is
+      ready.
+    when:
+      - {log: fault, node: subject, lasting: true, match: '^net_partition'}
+      - {log: cloudnative-pg, node: subject, match: 'INFO: Failed to renew lease'}
+    unless: [*isolated]
+    remedy:
+      - text: Leave spec.probes.liveness.isolationCheck enabled.
+        risk: A primary then restarts if it reaches neither the API server nor one of its standbys.
+
+  - id: smart-shutdown
+    explains: [outage]
+    cause: >-
+      During a smart shutdown, {node} refused new connections and waited for its sessions to end, for up to
+      smartShutdownTimeout. The operator promotes no standby meanwhile; {outcome}.
+    when:
+      - {log: postgresql, node: subject, at: start, match: 'received smart shutdown request'}
+      - {log: postgresql, node: subject, lasting: true, timer: true, match: 'the database system is shutting down'}
+    remedy: [*no-smart-shutdown]

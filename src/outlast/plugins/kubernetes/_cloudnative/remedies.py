@@ -1,0 +1,86 @@
+"""The changes to a CloudNativePG Cluster that may remove a finding."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from outlast.history.assessment import FindingKind
+from outlast.plugins.kubernetes._cloudnative import settings as keys
+from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings
+from outlast.systems.assessment import ObservedSymptom, Remedy
+
+_DOWNTIME: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
+_NO_SMART_SHUTDOWN: Final = Remedy(
+    {keys.SMART_SHUTDOWN: 0},
+    "A server that is stopping ends its sessions at once, so transactions in progress are rolled back.",
+)
+_ISOLATION_CHECK: Final = Remedy(
+    {keys.ISOLATION_CHECK: True},
+    "A primary restarts if it reaches neither the API server nor one of its standbys.",
+)
+_NO_FAILOVER_DELAY: Final = Remedy(
+    {keys.FAILOVER_DELAY: 0}, "A brief failure of the primary causes a failover."
+)
+_QUICK_PROBES: Final = Remedy(
+    {
+        keys.LIVENESS_PERIOD: 5,
+        keys.LIVENESS_FAILURES: 3,
+        keys.READINESS_PERIOD: 3,
+        keys.READINESS_FAILURES: 3,
+    },
+    "A primary that does not answer its probes for 10 s is replaced. Applying this restarts every pod.",
+)
+_MORE_INSTANCES: Final = "Each further instance needs its own pod and volume."
+
+
+def remedies(settings: ClusterSettings, symptom: ObservedSymptom) -> list[Remedy]:
+    """Return those that would change a setting, the smallest first."""
+    if symptom.kind is FindingKind.LOST_WRITES:
+        offered = list(_durable(settings))
+    elif symptom.kind is FindingKind.TWO_WRITERS:
+        offered = [_ISOLATION_CHECK, _NO_SMART_SHUTDOWN, *_durable(settings)]
+    else:
+        offered = list(_faster(settings, symptom)) if symptom.kind in _DOWNTIME else []
+    changes = (
+        Remedy(
+            {path: value for path, value in remedy.settings.items() if settings[path] != value}, remedy.cost
+        )
+        for remedy in offered
+    )
+    return [remedy for remedy in changes if remedy.settings]
+
+
+def _durable(settings: ClusterSettings) -> Iterator[Remedy]:
+    """Yield synchronous replication that never falls back, and that one lost instance does not block."""
+    number = settings[keys.SYNC_NUMBER] or 1
+    change: dict[str, object] = {
+        keys.SYNC_METHOD: settings[keys.SYNC_METHOD] or "any",
+        keys.SYNC_NUMBER: number,
+        keys.DURABILITY: "required",
+        keys.MIN_SYNC: 0,  # the operator rejects these two beside the newer settings
+        keys.MAX_SYNC: 0,
+    }
+    if str(settings[keys.COMMIT]).lower() in ("off", "false", "no", "0", "local"):
+        change[keys.COMMIT] = "on"
+    cost = "Each commit waits for a standby, and writes stop while none is connected."
+    if settings[keys.INSTANCES] < number + 2:
+        change[keys.INSTANCES] = number + 2
+        cost += f" {_MORE_INSTANCES}"
+    yield Remedy(change, cost)
+
+
+def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Remedy]:
+    faults = {step.fault for step in symptom.drill.timeline}
+    spare = settings[keys.INSTANCES] - 1 - settings.required_standbys
+    if spare < 1 and "pooler_delete" not in faults:
+        yield Remedy({keys.INSTANCES: max(3, settings.required_standbys + 2)}, _MORE_INSTANCES)
+    if "smart-shutdown" in symptom.causes:
+        yield _NO_SMART_SHUTDOWN
+    if symptom.drill.timeline[0].on == "primary" and faults.isdisjoint(
+        {"pooler_delete", "rolling_update", None}
+    ):
+        yield _NO_FAILOVER_DELAY
+    if symptom.drill.name == "primary-partition":
+        yield _ISOLATION_CHECK
+        yield _QUICK_PROBES

@@ -1,0 +1,20 @@
+"""The section ``cloudnative`` of an assessed cluster. Every command imports this module, so it stays small."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.sections import ClusterSection
+from outlast.config.traits import SystemTraits
+
+SYSTEM: Final = "cloudnative-pg"
+TRAITS: Final = SystemTraits(title="CloudNativePG", adapts_sync=True, runs_user_files=True)
+SECTION: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
+    "cloudnative",
+    dict,
+    "what an assessment has read from a CloudNativePG resource; it cannot be set",
+    annotation=Mapping[str, JsonValue],
+)

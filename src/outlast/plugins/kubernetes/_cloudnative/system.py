@@ -1,0 +1,74 @@
+"""The system that an assessment asks about a CloudNativePG cluster. No lab can run it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.hosts.base import Lab
+from outlast.plugins.kubernetes._cloudnative.remedies import remedies
+from outlast.plugins.kubernetes._cloudnative.section import SYSTEM
+from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings, with_fix
+from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast.systems.base import ClusterView, OutageModel, Progress
+from outlast.systems.credentials import Credentials
+from outlast.systems.registry import system
+from outlast.systems.system import System
+
+_NO_LAB: Final = "CloudNativePG runs only in Kubernetes; use outlast assess FILE --kubernetes CONTEXT"
+
+
+class UnstartedCluster:
+    """Tells an assessment the downtime that a Cluster's settings allow. The runs use an attached cluster."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
+        self.lab, self.spec = lab, spec
+        self.credentials = Credentials({}, lab.folder)
+
+    @property
+    def model(self) -> OutageModel:
+        """The time that a failover may take."""
+        reason = "the readiness probe, failoverDelay, the primary's lease and the promotion"
+        return OutageModel(ClusterSettings.of(self.spec).failover_s, reason)
+
+    async def view(self) -> ClusterView:
+        raise UnavailableError(_NO_LAB)
+
+    async def start_node(self, node: str) -> None:
+        raise UnavailableError(_NO_LAB)
+
+
+class CloudNativeSystem(System[UnstartedCluster]):
+    """CloudNativePG, in your own Kubernetes cluster: outlast assess FILE --kubernetes CONTEXT."""
+
+    name = SYSTEM
+    cluster_type = UnstartedCluster
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        return _NO_LAB
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        return {}
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> UnstartedCluster:
+        raise UnavailableError(_NO_LAB)
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> UnstartedCluster:
+        return UnstartedCluster(lab, spec)
+
+    def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
+        version = ClusterSettings.of(spec).version
+        return {"CloudNativePG": version} if version else {}
+
+    def log_rules(self) -> list[Path]:
+        """Return the operator's rules, and then PostgreSQL's."""
+        return [*super().log_rules(), *system("streaming").log_rules()[-1:]]
+
+    def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
+        return remedies(ClusterSettings.of(spec), symptom)
+
+    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
+        return with_fix(spec, settings)

@@ -1,0 +1,34 @@
+"""The base class of the faults that only Kubernetes has."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, cast
+
+from outlast.faults.base import Fault, Mechanism
+from outlast.faults.scope import Scope
+from outlast.systems.base import Cluster
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+POLL_S: Final = 1.0
+"""Each poll starts a kubectl, which takes a tenth of a second of CPU."""
+
+
+class KubernetesFault(Fault):
+    """A fault that only an attached cluster in Kubernetes offers."""
+
+    mechanism = Mechanism.MANAGER
+    scope = Scope.NODES
+    probe_s = 5.0
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """The fault requires a cluster that runs in Kubernetes."""
+        if hasattr(cluster, "kubectl"):
+            return None
+        return "it requires a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
+
+
+def in_kubernetes(cluster: Cluster) -> KubernetesCluster:
+    """Return a cluster for which ``unavailable_reason`` has found no obstacle, with its full type."""
+    return cast("KubernetesCluster", cluster)

@@ -1,0 +1,245 @@
+"""node_partition and kubelet_partition: one nftables table in a Kubernetes node's own network namespace.
+
+The agent that holds the table removes it when it loses Outlast, so neither fault can strand a node.
+"""
+
+from __future__ import annotations
+
+import random
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from outlast.errors import HostError, UnavailableError
+from outlast.faults.base import Effect, End, Injection, Param, flag
+from outlast.faults.targets import resolve
+from outlast.history.history import JSON, Ending
+from outlast.net.base import CUT, Rule
+from outlast.net.netlink import NetlinkMessage, encode_batch
+from outlast.net.ruleset import ANY_SERVER, cut_table, silence_table
+from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
+from outlast.plugins.kubernetes.cut_peers import Server, api_endpoints, is_ipv4
+from outlast.plugins.kubernetes.ephemeral import ContainerUse, HeldFault
+from outlast.plugins.kubernetes.operators.base import dig
+from outlast.systems.base import Cluster
+from outlast.timeout_scaling import scaled
+
+if TYPE_CHECKING:
+    from outlast.hosts.attached.transport import CarriedAgent
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+_KNOCK_S: Final = 0.5
+_CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
+_LEASES: Final = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+
+
+def is_control_plane(node: Mapping[str, Any]) -> bool:
+    """Return whether a Node object runs a part of the control plane."""
+    return not dig(node, "metadata.labels", {}).keys().isdisjoint(_CONTROL_PLANE)
+
+
+@dataclass(frozen=True, slots=True)
+class _NodeNetwork:
+    """A node's address, the port of its kubelet, and the API server's endpoints."""
+
+    address: str
+    kubelet_port: int
+    api: Sequence[Server]
+
+
+class NodeCut(KubernetesFault):
+    """Filters the packets of the node on which the target's pod runs. ``drops`` describes those packets."""
+
+    drops: str
+
+    @abstractmethod
+    def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
+        """Return the batch that creates the table."""
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Move the relay away and start the agent, before the workload starts."""
+        rng = random.Random(0)
+        injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
+        await _agent(in_kubernetes(cluster), _machine(injection))
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Plan the table. The targets become all nodes whose pods share the Kubernetes node."""
+        # Imported lazily, because listing the faults needs neither the discovery code nor a database driver.
+        from outlast.plugins.attached.faults.steps import MachineAction
+        from outlast.plugins.kubernetes._neighbors import check_neighbors
+
+        attached = in_kubernetes(cluster)
+        pods = await attached.pods()
+        machines = {pods[target].node for target in targets if target in pods} - {""}
+        if len(machines) != 1:
+            raise HostError(f"{self.name} needs targets whose pods run on one Kubernetes node")
+        (machine,) = machines
+        hit = {node: pod.uid for node, pod in pods.items() if pod.node == machine}
+        network, action = await self._network(attached, machine), MachineAction(machine)
+        allowed = attached.section.drain_may_affect
+        neighbors = await check_neighbors(attached.kubectl, machine, hit.values(), allowed, self.name)
+        action.filter(self._table(action.key, network, owned=False), self.drops)
+        action.steps[0]["owned"] = encode_batch(self._table(action.key, network, owned=True)).hex()
+        details: dict[str, Any] = {
+            "machine": machine,
+            "key": action.key,
+            "steps": action.steps,
+            "undo": action.undo,
+            "api": [list(server) for server in network.api],
+            "mechanisms": [f"on the node {machine}, drop {self.drops}", neighbors],
+        }
+        return Injection(self.name, tuple(hit), params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Check that the node reaches the API server, and create the table."""
+        attached, details = in_kubernetes(cluster), injection.details
+        agent = await _agent(attached, _machine(injection))
+        if not await _reaches_api(agent, injection, 4 * _KNOCK_S):
+            raise HostError(
+                f"the node {agent.name} cannot reach the API server's endpoints even before the fault"
+            )
+        attached.ephemeral.held[str(details["key"])] = HeldFault(
+            (await attached.pods())[injection.targets[0]], agent
+        )
+        await agent.ask("do", key=details["key"], steps=details["steps"], undo=details["undo"])
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Verify that the node no longer reaches the API server, and note when its kubelet last did."""
+        held = _held(cluster, injection)
+        if await _reaches_api(held.agent, injection, _KNOCK_S):
+            return Effect(False, f"the node {held.agent.name} can still reach the API server")
+        held.before.setdefault("heartbeat", await _heartbeat(in_kubernetes(cluster), held.agent.name))
+        return Effect(True, f"the node {held.agent.name} can no longer reach the API server")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Report a leak if the kubelet's heartbeats go on, as they do if it uses another address."""
+        held = _held(cluster, injection)
+        if not held.agent.is_connected:
+            return End(Ending.LEAKED, f"the connection to the agent on {held.agent.name} was lost")
+        if await _heartbeat(in_kubernetes(cluster), held.agent.name) != held.before.get("heartbeat"):
+            return End(Ending.LEAKED, f"the kubelet on {held.agent.name} still reaches the API server")
+        return None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Remove the table. Raises HostError if the agent was lost, because the fault then ended early."""
+        key = str(injection.details["key"])
+        if held := in_kubernetes(cluster).ephemeral.held.pop(key, None):
+            await held.agent.ask("undo", key=key)
+
+    async def _network(self, cluster: KubernetesCluster, machine: str) -> _NodeNetwork:
+        node, api = await cluster.kubectl.get("node", machine), await api_endpoints(cluster.kubectl)
+        own = [entry["address"] for entry in node["status"]["addresses"] if entry["type"] == "InternalIP"]
+        if is_control_plane(node) or any(address in own for address, _port in api):
+            raise UnavailableError(
+                f"{self.name} was refused: the node {machine} is part of the control plane"
+            )
+        if not (address := next(filter(is_ipv4, own), "")):
+            raise UnavailableError(
+                f"{self.name} supports only IPv4, but the node {machine} has no such address"
+            )
+        known = [server for server in api if server[0] != ANY_SERVER]
+        return _NodeNetwork(address, dig(node, "status.daemonEndpoints.kubeletEndpoint.Port"), known)
+
+
+class NodePartition(NodeCut):
+    """To the rest of Kubernetes, the node is lost."""
+
+    name = "node_partition"
+    about = "drop all traffic of a pod's node, which affects every pod there (Kubernetes)"
+    drops = "all packets, except those of connections to the kubelet"
+    params = (Param("kill", False, "", "also kill PostgreSQL there, as a power failure would"),)
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Also start the agents that kill PostgreSQL."""
+        await super().set_up(cluster, on, params)
+        if flag(params, "kill"):
+            await _process_agents(in_kubernetes(cluster), await resolve(on, cluster, random.Random(0)))
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Create the table first, so that no peer learns of the kill."""
+        kills = flag(injection.params, "kill")
+        agents = await _process_agents(in_kubernetes(cluster), injection.targets) if kills else []
+        await super().act(cluster, injection)
+        for agent in agents:
+            try:
+                await agent.ask("do", key="kill", steps=[{"signal": "SIGKILL", "to": "postgres"}], undo=[])
+            except HostError:
+                if agent.is_connected:  # otherwise it has ended with PostgreSQL's container
+                    raise
+
+    def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
+        return silence_table(
+            key, [node.kubelet_port], owned=owned
+        )  # the agent is reached through the kubelet
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Also verify that the pods are cut off. A network plugin that uses eBPF can bypass the node's filter."""
+        effect = await super().effective(cluster, injection)
+        if not effect.bit:
+            return effect
+        for server in await in_kubernetes(cluster).look():
+            if server.name in injection.targets and server.survey:
+                return Effect(
+                    False, f"{server.name} still accepts connections: its packets bypass the node's filter"
+                )
+        return Effect(True, f"{effect.words}, and {', '.join(injection.targets)} accepts no connections")
+
+
+class KubeletPartition(NodeCut):
+    """Kubernetes takes the node for lost, although its pods still reach everything."""
+
+    name = "kubelet_partition"
+    about = "cut the kubelet of a pod's node off from the API server, but not the pods (Kubernetes)"
+    drops = "the packets that the node itself sends to the API server"
+
+    def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
+        # The table comes before the masquerade, so the pods' packets still have their own source.
+        rules = [Rule((node.address,), (address,), CUT, ports=(port,)) for address, port in node.api]
+        return cut_table(key, rules, node.address, owned=owned)
+
+
+async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
+    """Return the agent on a node. It runs until the cluster's reservation ends."""
+    from outlast.plugins.kubernetes._faults.node_agent import (
+        node_agent,  # lazy: listing the faults does without it
+    )
+
+    agents = cluster.ephemeral
+    await cluster.move_relay_from([machine])
+    if machine not in agents.on_nodes:
+        started = node_agent(cluster.kubectl, await cluster.relay_plan(), machine)
+        agents.on_nodes[machine] = await agents.clean_up.enter_async_context(started)
+        agents.clean_up.callback(agents.on_nodes.pop, machine)
+    return agents.on_nodes[machine]
+
+
+async def _process_agents(cluster: KubernetesCluster, nodes: Sequence[str]) -> list[CarriedAgent]:
+    pods = await cluster.pods()
+    return [await cluster.ephemeral.agent(pods[node], ContainerUse.PROCESS) for node in nodes]
+
+
+def _machine(injection: Injection) -> str:
+    return str(injection.details["machine"])
+
+
+def _held(cluster: Cluster, injection: Injection) -> HeldFault:
+    return in_kubernetes(cluster).ephemeral.held[str(injection.details["key"])]
+
+
+async def _reaches_api(agent: CarriedAgent, injection: Injection, timeout_s: float) -> bool:
+    servers: Any = injection.details["api"]
+    for address, port in servers:
+        knocked = await agent.ask(
+            "knock", address=address, port=port, timeout_s=scaled(timeout_s), asks=False
+        )
+        if knocked == "accepted":
+            return True
+    return False
+
+
+async def _heartbeat(cluster: KubernetesCluster, machine: str) -> str:
+    """Return when a node's kubelet last renewed its Lease."""
+    return str(dig(await cluster.kubectl.raw("get", f"{_LEASES}/{machine}"), "spec.renewTime"))

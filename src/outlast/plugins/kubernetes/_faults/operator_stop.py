@@ -1,0 +1,76 @@
+"""operator_stop: scales CloudNativePG's operator to zero, so that no cluster of it can fail over."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import ClusterError, HostError
+from outlast.faults.base import Effect, Injection
+from outlast.history.history import JSON
+from outlast.plugins.kubernetes import janitor
+from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
+from outlast.plugins.kubernetes._operator import find_operator, operator_pods
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+_STOP_TIMEOUT_S: Final = 60.0
+_UNDO: Final[dict[str, janitor.Undo]] = {}
+"""The janitor's command for each Deployment that this process has scaled down."""
+
+
+class OperatorStop(KubernetesFault):
+    """Stops the operator. Its target is ignored."""
+
+    name = "operator_stop"
+    about = "scale the operator's Deployment to zero, which affects all of its clusters (CloudNativePG)"
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Record the number of replicas, and validate the request with a server-side dry run."""
+        operator = await find_operator(in_kubernetes(cluster).kubectl)
+        if not operator.replicas:
+            raise HostError(f"the operator {operator} is already scaled to zero")
+        await operator.kubectl.run(*operator.scaling(0), "--dry-run=server")
+        steps: JSON = [f"scale the Deployment {operator} to 0, and back to {operator.replicas} to heal"]
+        return Injection(
+            self.name, ("operator",), params, {"replicas": operator.replicas, "mechanisms": steps}
+        )
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Scale the Deployment down, and wait until its pods have ended."""
+        operator = await find_operator(in_kubernetes(cluster).kubectl)
+        restoring = operator.kubectl.argv(*operator.scaling(_replicas(injection)))
+        _UNDO[str(operator)] = janitor.register(f"start the operator {operator}", restoring)
+        await operator.kubectl.run(*operator.scaling(0))
+
+        async def running() -> str:
+            await asyncio.sleep(POLL_S)
+            effect = await self.effective(cluster, injection)
+            return "" if effect.bit else effect.words
+
+        try:
+            await wait_for(running, _STOP_TIMEOUT_S, "the operator to stop")
+        except ClusterError as error:
+            raise HostError(error.message, hint="a GitOps controller may have scaled it up again") from error
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Verify that no pod of the operator runs."""
+        if pods := await operator_pods(in_kubernetes(cluster).kubectl):
+            return Effect(False, f"the operator's pod {pods[0].name} is running")
+        return Effect(True, "the operator has no running pod")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Scale the Deployment back, unless something else has done so."""
+        operator = await find_operator(in_kubernetes(cluster).kubectl)
+        if not operator.replicas:
+            await operator.kubectl.run(*operator.scaling(_replicas(injection)))
+        if undo := _UNDO.pop(str(operator), None):
+            undo.dismiss()
+
+
+def _replicas(injection: Injection) -> int:
+    return int(str(injection.details["replicas"]))

@@ -1,0 +1,72 @@
+"""pooler_delete: removes a pod of the connection pooler through which the clients connect."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from outlast.errors import UnavailableError
+from outlast.faults.base import Effect, Injection
+from outlast.history.history import JSON
+from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
+from outlast.plugins.kubernetes.operators.base import dig, owner_of
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_removal import Victim, delete
+from outlast.systems.base import Cluster
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+
+async def pooler_pods(cluster: KubernetesCluster) -> list[Pod]:
+    """Return the pods of a Deployment behind the clients' Service. Raises KubectlError."""
+    if not cluster.section.service or cluster.attached.clients:
+        return []
+    selector = dig(await cluster.kubectl.get("service", cluster.section.service), "spec.selector")
+    if not selector:
+        return []
+    query = ",".join(f"{key}={value}" for key, value in selector.items())
+    pods = map(Pod.of, await cluster.kubectl.items("pods", query))
+    return [pod for pod in pods if owner_of(pod)[0] == "ReplicaSet" and not pod.terminating]
+
+
+class PoolerDelete(KubernetesFault):
+    """Deletes a pooler's pod without a grace period. Its target is ignored."""
+
+    name = "pooler_delete"
+    about = "force-delete one pod of the pooler behind the clients' Service (Kubernetes)"
+    lasts = False
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Refuse before the workload starts if the clients use no pooler."""
+        await self.prepare(cluster, (), params, random.Random(0))
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Choose a pod that is ready."""
+        ready = [pod for pod in await pooler_pods(in_kubernetes(cluster)) if pod.ready]
+        if not ready:
+            raise UnavailableError(
+                "the clients' Service leads to no pooler that is ready",
+                hint="attach the cluster again, and name the pooler's Service with --service",
+            )
+        pod = rng.choice(ready)
+        details: dict[str, JSON] = {"uid": pod.uid, "mechanisms": [f"delete pod {pod.name} at once"]}
+        return Injection(self.name, (pod.name,), params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Delete the pod."""
+        (name,) = injection.targets
+        victim = Victim(node=name, pod=name, uid=str(injection.details["uid"]), machine="", grace_s=0)
+        await delete(in_kubernetes(cluster).kubectl, victim, force=True)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Verify that the pod is gone. Its kubelet kills it within two seconds."""
+        (name,) = injection.targets
+        is_gone = await in_kubernetes(cluster).kubectl.find("pod", name) is None
+        return Effect(is_gone, f"the pod {name} {'is gone' if is_gone else 'still exists'}")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Do nothing: whether the pod is replaced is what the run tests."""

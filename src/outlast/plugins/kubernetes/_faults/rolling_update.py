@@ -1,0 +1,84 @@
+"""rolling_update: has CloudNativePG restart every instance in turn, as it does to apply an update."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from outlast.errors import UnavailableError
+from outlast.faults.base import Effect, Injection
+from outlast.history.history import JSON
+from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
+from outlast.plugins.kubernetes._operator import CLUSTERS, unhealthy_reason
+from outlast.plugins.kubernetes.operators.base import dig
+from outlast.systems.base import Cluster
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+SUPERVISED: Final = "primaryUpdateStrategy is supervised, so an update waits for you to switch over"
+_RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"
+"""The annotation that ``kubectl cnpg restart`` sets. The operator copies it to each pod that it restarts."""
+
+
+class RollingUpdate(KubernetesFault):
+    """Requests the restart, and waits for the operator. The end of the run bounds that wait."""
+
+    name = "rolling_update"
+    about = "have the operator restart every instance in turn, as for an update (CloudNativePG)"
+    lasts = False
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Refuse a restart that the operator would leave half done."""
+        attached = in_kubernetes(cluster)
+        resource = await attached.kubectl.get(CLUSTERS, attached.section.resource)
+        if dig(resource, "spec.primaryUpdateStrategy") == "supervised":
+            raise UnavailableError(f"cannot inject the fault {self.name}: {SUPERVISED}")
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Choose the annotation's value."""
+        await self.set_up(cluster, "", params)
+        stamp = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
+        steps: JSON = [f"annotate the Cluster {in_kubernetes(cluster).section.resource} with {_RESTARTED_AT}"]
+        return Injection(self.name, targets, params, {"stamp": stamp, "mechanisms": steps})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Annotate the resource, and wait until only the restart of the primary may still be going on."""
+        attached, stamp = in_kubernetes(cluster), injection.details["stamp"]
+        change = {"metadata": {"annotations": {_RESTARTED_AT: stamp}}}
+        resource = await attached.kubectl.patch(CLUSTERS, attached.section.resource, change)
+        keeps_primary = dig(resource, "spec.primaryUpdateMethod") != "switchover"
+        healthy_polls = 0
+        while healthy_polls < 2:  # the primary gets its annotation just before the phase changes
+            await asyncio.sleep(2 * POLL_S)
+            if await _waiting(attached, injection):
+                continue
+            if keeps_primary and await attached.primary() is None:
+                return  # its shutdown can take minutes, and is the outage that the run measures
+            resource = await attached.kubectl.get(CLUSTERS, attached.section.resource)
+            healthy_polls = 0 if unhealthy_reason(resource) else healthy_polls + 1
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Verify that the operator has begun to restart every instance."""
+        if waiting := await _waiting(in_kubernetes(cluster), injection):
+            return Effect(False, f"the operator has not restarted {', '.join(waiting)}")
+        return Effect(True, "the operator has restarted every instance")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Do nothing. The annotation stays, as it does after ``kubectl cnpg restart``."""
+
+
+async def _waiting(cluster: KubernetesCluster, injection: Injection) -> list[str]:
+    """Return the nodes whose restart the operator has not begun."""
+    restarted = {
+        node
+        for node, pod in (await cluster.pods()).items()
+        if pod.ready
+        and dig(pod.document, "metadata.annotations", {}).get(_RESTARTED_AT) == injection.details["stamp"]
+    }
+    return [node.name for node in cluster.attached.nodes if node.name not in restarted]

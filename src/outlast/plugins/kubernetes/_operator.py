@@ -1,0 +1,84 @@
+"""The CloudNativePG operator itself: where it runs, and what it reports about a cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from outlast.errors import UnavailableError
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.operators.base import dig
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import unscaled
+
+CLUSTERS: Final = "clusters.postgresql.cnpg.io"
+_SELECTOR: Final = "app.kubernetes.io/name=cloudnative-pg"
+"""The release manifests and the Helm chart both set this label."""
+_POLL_S: Final = 2.0
+_HEALTH_TIMEOUT_S: Final = 180.0
+_HEALTHY: Final = "Cluster in healthy state"
+_VERSION: Final = re.compile(r":v?(\d+\.\d+[\w.-]*)(@|$)")
+
+
+@dataclass(frozen=True, slots=True)
+class OperatorDeployment:
+    """The operator's Deployment. kubectl: a client for its namespace. version: from its image's tag, or ""."""
+
+    kubectl: Kubectl
+    name: str
+    replicas: int
+    version: str
+
+    def __str__(self) -> str:
+        return f"{self.kubectl.namespace}/{self.name}"
+
+    def scaling(self, replicas: int) -> list[str]:
+        """Return the arguments of kubectl that set its number of pods."""
+        return ["scale", f"deployment/{self.name}", f"--replicas={replicas}"]
+
+
+async def find_operator(kubectl: Kubectl) -> OperatorDeployment:
+    """Return the only operator. Raises UnavailableError."""
+    found = await kubectl.items("deployments", _SELECTOR, "--all-namespaces")
+    if len(found) != 1:
+        raise UnavailableError(f"expected one Deployment with the label {_SELECTOR}, found {len(found)}")
+    (deployment,) = found
+    version = _VERSION.search(dig(deployment, "spec.template.spec.containers")[0]["image"])
+    return OperatorDeployment(
+        replace(kubectl, namespace=deployment["metadata"]["namespace"]),
+        deployment["metadata"]["name"],
+        dig(deployment, "spec.replicas", 1),
+        version[1] if version else "",
+    )
+
+
+async def operator_pods(kubectl: Kubectl) -> list[Pod]:
+    """Return the operator's pods that have an address. Raises KubectlError."""
+    pods = map(Pod.of, await kubectl.items("pods", _SELECTOR, "--all-namespaces"))
+    return [pod for pod in pods if pod.address]
+
+
+def unhealthy_reason(cluster: Mapping[str, Any]) -> str:
+    """Return why the operator does not report a Cluster as healthy, or ""."""
+    phase, reason = dig(cluster, "status.phase", ""), dig(cluster, "status.phaseReason", "")
+    if not phase:
+        return "the operator has not picked the cluster up"
+    if phase != _HEALTHY:
+        return f'the operator reports "{phase}"' + (f" ({reason})" if reason else "")
+    ready, wanted = dig(cluster, "status.readyInstances", 0), dig(cluster, "spec.instances", 1)
+    return "" if ready == wanted else f"{ready} of {wanted} instances are ready"
+
+
+async def wait_for_operator(kubectl: Kubectl, cluster: str) -> None:
+    """Wait until the operator reports a Cluster as healthy. Raises ClusterError, KubectlError."""
+
+    async def unhealthy() -> str:
+        if reason := unhealthy_reason(await kubectl.get(CLUSTERS, cluster)):
+            await asyncio.sleep(_POLL_S)
+        return reason
+
+    await wait_for(unhealthy, unscaled(_HEALTH_TIMEOUT_S), f"a healthy Cluster {cluster}")
