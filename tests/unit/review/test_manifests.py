@@ -29,6 +29,7 @@ DEFAULT = CLOUDNATIVE[: CLOUDNATIVE.index("  smartShutdownTimeout")] + "  storag
 PERCONA = CRUNCHY.replace("postgres-operator.crunchydata.com/v1beta1", "pgv2.percona.com/v2").replace(
     "PostgresCluster", "PerconaPGCluster"
 )
+WITH_SECRET = CRUNCHY.replace("      repos:", "      configuration: [{secret: {name: s3}}]\n      repos:")
 COMMIT = "/spec/postgresql/parameters/synchronous_commit"
 MERGE_PATCH = """\
 apiVersion: postgresql.cnpg.io/v1
@@ -157,6 +158,7 @@ def test_a_short_stop_delay_turns_the_smart_shutdown_off():
             "prod/kustomization.yaml": "resources: [../base]\ncomponents: [../part]",
             "part/kustomization.yaml": "kind: Component\n" + patches(JSON_PATCH),
         },
+        {"flux/all.yaml": FLUX + "  path: ./\n" + patches(JSON_PATCH, indent="  ")},
         {"flux/db.yaml": FLUX + "  path: ./base\n" + patches(JSON_PATCH, indent="  ")},
         {
             "argo/db.yaml": "apiVersion: argoproj.io/v1alpha1\nkind: Application\nspec:\n  source:\n    path: base\n"
@@ -231,6 +233,12 @@ def test_the_value_of_a_fixed_parameter_is_not_shown():
     [
         ({"a.yaml": CRUNCHY + "---\n" + CRUNCHY.replace("shop", "billing")}, "error"),
         ({"prod/db.yaml": CLOUDNATIVE, "test/db.yaml": CLOUDNATIVE}, "warning"),
+        (
+            {"a.yaml": "---\n".join(WITH_SECRET.replace("shop", name) for name in ("shop", "billing"))},
+            "warning",
+        ),
+        (dict.fromkeys(("prod/db.yaml", "test/db.yaml"), CLOUDNATIVE.replace("backups", "${BUCKET}")), None),
+        ({"db/db.yaml": CLOUDNATIVE, "db/recovery/db.yaml": CLOUDNATIVE}, None),
         ({"step-1.yaml": CLOUDNATIVE, "step-2.yaml": CLOUDNATIVE}, None),
         ({"a.yaml": CLOUDNATIVE + "---\n" + CLOUDNATIVE.replace("shop", "billing")}, None),
         (
@@ -258,6 +266,11 @@ def test_the_plugins_object_store_gives_the_place_of_the_archive():
         found_in("---\n".join([cluster, cluster.replace("shop", "billing"), store]))["archive-shared"]
         == "error"
     )
+
+
+def test_a_scheduled_backup_with_a_variable_may_be_any_clusters():
+    assert found({"db.yaml": CLOUDNATIVE}) == {"no-base-backup": "warning"}
+    assert found({"backup.yaml": CLOUDNATIVE_BACKUP.replace("shop", "'${APP}'")}) == {}
 
 
 def test_each_cluster_has_its_own_name_and_its_own_pooler():

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import ClassVar, Final
-from urllib.parse import urlsplit
 
 from pydantic import JsonValue
 
@@ -19,13 +19,15 @@ from outlast.plugins._deployment.operators.cluster import (
     WalArchive,
 )
 from outlast.plugins._deployment.operators.placement import NODE_KEY, PodSpread
-from outlast.plugins._deployment.operators.resource import ResourceValues
+from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownValueError
 
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
 """With Kubernetes's defaults, the earliest and the latest that the pods of a lost node stop being ready."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
+_LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
+"""An endpoint in the cluster's own namespace."""
 _AFFINITY: Final = ("spec", "affinity")
 _CLUSTER_NAME: Final = ("spec", "cluster", "name")
 
@@ -237,14 +239,17 @@ class CloudNativeCluster(OperatedCluster):
         plugin = self._barman_plugin
         if not plugin and not self.values.has(*OBJECT_STORE):
             return None
-        name = self.values.at("metadata", "name").text
-        if any(backup.at(*_CLUSTER_NAME).text == name for backup in self._unclaimed_backups()):
+        backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
+        if any(map(self._may_name_it, backups)):
             return None
         return self.values.place(*plugin or OBJECT_STORE)
 
-    def _unclaimed_backups(self) -> list[ResourceValues]:
-        """Return those whose namespace or cluster an overlay may change to this one's."""
-        return [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
+    def _may_name_it(self, backup: ResourceValues) -> bool:
+        """An overlay may also move it to this cluster's namespace."""
+        try:
+            return backup.at(*_CLUSTER_NAME).text == self.values.at("metadata", "name").text
+        except UnknownValueError:
+            return True
 
     @property
     def _barman_plugin(self) -> Path:
@@ -252,7 +257,7 @@ class CloudNativeCluster(OperatedCluster):
             (path for path in self.plugins if self.values.at(*path, "name").text == _BARMAN_PLUGIN), ()
         )
 
-    def archives(self) -> Iterator[WalArchive]:
+    def _archives(self) -> Iterator[WalArchive]:
         """Barman writes below the destination, in a directory named after the server."""
         if self.values.has(*OBJECT_STORE):
             yield self._archive(self.values, OBJECT_STORE, (*OBJECT_STORE, "serverName"))
@@ -266,18 +271,16 @@ class CloudNativeCluster(OperatedCluster):
                 )
 
     def _archive(self, store: ResourceValues, section: Path, name_path: Path) -> WalArchive:
-        stated_name = self.values.at(*name_path)
-        server = stated_name or self.values.at("metadata", "name")
-        destination = store.at(*section, "destinationPath").text.rstrip("/")
-        endpoint = store.at(*section, "endpointURL").text.rstrip("/")
-        return WalArchive(stated_name, (f"{destination}/{server.text}", endpoint, self._scope_of(endpoint)))
-
-    def _scope_of(self, endpoint: str) -> str:
-        """Return what else must be equal for an endpoint to mean one server. Raises UnknownValueError."""
-        try:
-            host = urlsplit(endpoint).hostname or ""
-        except ValueError:
-            host = ""
-        if host and "." not in host:  # a Service in the cluster's own namespace
-            return self.values.at("metadata", "namespace").text or self.values.resource.file
-        return ""
+        values = self.values
+        server_path = name_path if values.place(*name_path) else ("metadata", "name")
+        parts = [
+            (store, (*section, "destinationPath")),
+            (store, (*section, "endpointURL")),
+            (values, server_path),
+            (values, name_path),
+        ]
+        destination, endpoint, server, _ = (own.place(*path).text.rstrip("/") for own, path in parts)
+        place = [f"{destination}/{server}", endpoint]
+        if _LOCAL_SERVICE.fullmatch(endpoint):
+            place.append(values.resource.namespace or values.resource.file)
+        return WalArchive(values.place(*name_path), tuple(place), parts)

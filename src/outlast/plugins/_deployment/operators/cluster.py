@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import ClassVar, Final
 
 from pydantic import JsonValue
@@ -64,10 +65,24 @@ class FailoverWait:
 
 @dataclass(frozen=True, slots=True)
 class WalArchive:
-    """Where a cluster archives. Two clusters collide if their ``place`` is equal. at: the setting to change."""
+    """Where a cluster archives.
+
+    Attributes:
+        at: The setting that would move it.
+        place: As it is written, with any variables. Two clusters collide if this is equal.
+        parts: The settings that make up the place, each with its resource.
+        is_certain: False if a Secret may choose another place.
+    """
 
     at: FileSetting
     place: tuple[str, ...]
+    parts: Sequence[tuple[ResourceValues, Path]]
+    is_certain: bool = True
+
+    def require_known(self) -> None:
+        """Raise UnknownValueError unless the place is final."""
+        for values, path in self.parts:
+            values.at(*path)
 
 
 @dataclass(eq=False)
@@ -177,8 +192,17 @@ class OperatedCluster(ABC):
         """The setting of its WAL archive, if nothing schedules base backups."""
 
     @abstractmethod
-    def archives(self) -> Iterator[WalArchive]:
+    def _archives(self) -> Iterator[WalArchive]:
         """Yield each archive that another cluster could write to as well."""
+
+    @cached_property
+    def archives(self) -> list[WalArchive]:
+        """The archives that the files show. It raises nothing."""
+        found = []
+        with suppress(UnknownValueError, WrongTypeError):
+            for archive in self._archives():
+                found.append(archive)
+        return found
 
     @property
     def files(self) -> list[str]:

@@ -165,7 +165,7 @@ class CrunchyCluster(PatroniOperatedCluster):
             return None
         return self.values.place(*_PGBACKREST, "repos")
 
-    def archives(self) -> Iterator[WalArchive]:
+    def _archives(self) -> Iterator[WalArchive]:
         """Every cluster has the stanza ``db``, so only the path tells them apart."""
         values = self.values
         if self.is_replica:  # it reads the archive of the cluster that it follows
@@ -175,10 +175,17 @@ class CrunchyCluster(PatroniOperatedCluster):
                 if not values.has(*repository, kind):
                     continue
                 name = values.at(*repository, "name").text
-                path = values.at(*_PGBACKREST, "global", f"{name}-path")
+                path = values.place(*_PGBACKREST, "global", f"{name}-path")
                 directory = path.text.strip("/") if path else f"pgbackrest/{name}"
-                bucket, endpoint = (values.at(*repository, kind, field).text for field in (key, "endpoint"))
-                yield WalArchive(path, (f"{kind}://{bucket}/{directory}", endpoint))
+                bucket, endpoint = (values.place(*repository, kind, field) for field in (key, "endpoint"))
+                yield WalArchive(
+                    path,
+                    (f"{kind}://{bucket.text}/{directory}", endpoint.text),
+                    [(values, part.path) for part in (path, bucket, endpoint)],
+                    # The files in "configuration" may set the path, and they hold Azure's account.
+                    is_certain=(bool(path) and kind != "azure")
+                    or not values.has(*_PGBACKREST, "configuration"),
+                )
 
 
 class PerconaCluster(CrunchyCluster):

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
@@ -118,16 +120,16 @@ class OverlayGraph:
 
     def _above(self, file: str) -> list[_Overlay]:
         path = _absolute(file)
-        found = list(self._listing.get(path, ()))
-        for (
-            directory
-        ) in path.parents:  # Flux and Argo CD take all files of a directory without a kustomization
-            if directory in self._by_directory:
-                break
-            found += self._listing.get(directory, ())
+        found = [*self._listing.get(path, ()), *self._taking_all_of(path)]
         for overlay in found:  # grows while it is walked
-            found += [user for user in overlay.users if user not in found]
+            outer = self._taking_all_of(overlay.directory) if overlay.is_renderable else []
+            found += [user for user in dict.fromkeys([*overlay.users, *outer]) if user not in found]
         return found
+
+    def _taking_all_of(self, path: Path) -> list[_Overlay]:
+        """Flux and Argo CD take everything below a directory that has no kustomization."""
+        directories = takewhile(lambda directory: directory not in self._by_directory, path.parents)
+        return [overlay for directory in directories for overlay in self._listing.get(directory, ())]
 
     def _add(self, source: Source) -> None:
         directory = _absolute(source.file).parent
@@ -204,7 +206,11 @@ def _passed_on(file: str, spec: Mapping[str, Any], directory: Path) -> Iterator[
     """Yield the patches that a Kustomization of Flux adds to other Kustomizations."""
     for entry in listed(spec.get("patches")):
         text = entry.get("patch") if isinstance(entry, dict) else None
-        if not isinstance(text, str) or "patches:" not in text:
+        if not isinstance(text, str):
+            continue
+        if "/spec/patches" in text and re.search(r"kind: *[\"']?(\w*Cluster|postgresql)\b", text):
+            yield _Overlay(file, {}, directory, None, has_unread_part=True)
+        if "patches:" not in text:
             continue
         for document in documents_in(Source(file, text)):
             try:

@@ -167,11 +167,14 @@ class ZalandoCluster(PatroniOperatedCluster):
     def unscheduled_archive(self) -> None:
         """Spilo takes a base backup every day."""
 
-    def archives(self) -> Iterator[WalArchive]:
+    def _archives(self) -> Iterator[WalArchive]:
         """Without a whole prefix, the path has the cluster's name and its UID."""
         variables = self._variables()
+        endpoint = [
+            (self.values, (*variables[name], "value")) for name in variables.keys() & {"AWS_ENDPOINT"}
+        ]
         for name, entry in variables.items():
-            if _ARCHIVE_VARIABLE.fullmatch(name) and (prefix := self.values.at(*entry, "value")):
-                endpoint = variables.get("AWS_ENDPOINT")
-                host = self.values.at(*endpoint, "value").text if endpoint else ""
-                yield WalArchive(prefix, (prefix.text.rstrip("/"), host))
+            if _ARCHIVE_VARIABLE.fullmatch(name) and (prefix := self.values.place(*entry, "value")):
+                parts = [(self.values, prefix.path), *endpoint]
+                place = tuple(self.values.place(*path).text.rstrip("/") for _, path in parts)
+                yield WalArchive(prefix, place, parts)

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from typing import Final
 
 from outlast.plugins._deployment._rules.shared import SLOTS_UNLIMITED
+from outlast.plugins._deployment.discovery.file_names import environments_in
 from outlast.plugins._deployment.formats.conf_units import as_number
 from outlast.plugins._deployment.operators.cloudnative import OBJECT_STORE, CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster, WalArchive
-from outlast.plugins._deployment.operators.resource import UnknownValueError, WrongTypeError
+from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 from outlast.plugins.kubernetes._rules.checks import USUAL_WORDS, ManifestCheck, manifest_example
 
@@ -181,22 +180,22 @@ def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
 @ManifestCheck
 def check_own_archive(cluster: OperatedCluster) -> Iterator[Problem]:
     """It is an error only if one file or one kustomization deploys both."""
-    others = [
-        other for other in cluster.others if type(other) is type(cluster) and _may_both_run(cluster, other)
-    ]
-    for archive in cluster.archives() if others else ():
+    others = [other for other in cluster.others if type(other) is type(cluster)]
+    for archive in cluster.archives:
         sharing = [
-            other for other in others if archive.place in (own.place for own in _known_archives(other))
+            (other, theirs)
+            for other in others
+            for theirs in other.archives
+            if theirs.place == archive.place and _may_both_run(cluster, other)
         ]
-        together = [other for other in sharing if _are_deployed_together(cluster, other)]
-        for other in (together or sharing)[:1]:
-            place = other.values.place()
-            yield Problem(archive.at, {"other": f"{place.file}:{place.line}"}, is_certain=bool(together))
-
-
-def _known_archives(cluster: OperatedCluster) -> Iterator[WalArchive]:
-    with suppress(UnknownValueError, WrongTypeError):  # its own review reports that
-        yield from cluster.archives()
+        if not sharing:
+            continue
+        other, theirs = max(sharing, key=lambda pair: _are_deployed_together(cluster, pair[0]))
+        archive.require_known()
+        theirs.require_known()
+        is_certain = archive.is_certain and theirs.is_certain and _are_deployed_together(cluster, other)
+        place = other.values.place()
+        yield Problem(archive.at, {"other": f"{place.file}:{place.line}"}, is_certain=is_certain)
 
 
 def _identity(cluster: OperatedCluster) -> tuple[str, str]:
@@ -204,11 +203,15 @@ def _identity(cluster: OperatedCluster) -> tuple[str, str]:
 
 
 def _may_both_run(first: OperatedCluster, second: OperatedCluster) -> bool:
-    """Two resources of one name in one directory are versions of one cluster."""
-    if any(cluster.values.is_left_out or cluster.values.is_fragment for cluster in (first, second)):
+    """Two resources of one name are versions of one cluster, unless they are for different environments."""
+    both = (first.values, second.values)
+    if any(values.is_left_out or values.is_fragment for values in both):
         return False
-    directories = {cluster.values.resource.file.rpartition("/")[0] for cluster in (first, second)}
-    return _identity(first) != _identity(second) or len(directories) > 1
+    if _identity(first) != _identity(second):
+        return True
+    environments = {environments_in([values.resource.file]) for values in both}
+    have_own_overlays = all(values.overlays for values in both) and both[0].overlays != both[1].overlays
+    return have_own_overlays or (len(environments) > 1 and all(environments))
 
 
 def _are_deployed_together(first: OperatedCluster, second: OperatedCluster) -> bool:

@@ -38,7 +38,11 @@ def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
     """Yield each chart, file of values and manifest that deploys a PostgreSQL cluster."""
     in_charts: set[RepositoryFile] = set()
     charts = []
-    for chart in repository.of("chart"):
+    operated = [file.path for file in repository.of("manifest") if _operator_of(file)]
+    for chart in sorted(
+        repository.of("chart"),
+        key=lambda chart: not any(chart.path.parent in path.parents for path in operated),
+    ):
         files = repository.below(chart.path.parent)
         if chart not in in_charts and (found := _chart(chart, files)):
             charts.append(found)

@@ -89,15 +89,15 @@ def last_resort(repository: RepositoryFiles) -> Unreviewable:
         if file := next((file for file in repository.of("") if file.has(pattern)), None):
             step = translation_step(file.path) or step
             return Unreviewable("no-manager", file.path, f"only {what}", step, holds_settings=False)
-    for file in repository.files:
-        if file.mentions:
-            what = "a document" if file.role == "document" else "a file"
-            summary = f"only {what} that mentions {file.mentions[0]}"
-            return Unreviewable("mention", file.path, summary, step, holds_settings=False)
-    if repository.of("manifest"):
+    if repository.files and all(file.role == "manifest" for file in repository.files):
         summary = "only manifests without a cluster of CloudNativePG, or of Zalando's, Crunchy's or Percona's operator"
         step = attach_step(
             "k8s://NAMESPACE/CLUSTER", "to test a running cluster, with your own NAMESPACE and CLUSTER"
         )
         return Unreviewable("nothing", None, summary, step, holds_settings=False)
+    for file in repository.files:
+        if file.mentions:
+            what = "a document" if file.role == "document" else "a file"
+            summary = f"only {what} that mentions {file.mentions[0]}"
+            return Unreviewable("mention", file.path, summary, step, holds_settings=False)
     return Unreviewable("nothing", None, "nothing about a PostgreSQL cluster", step, holds_settings=False)
