@@ -31,6 +31,7 @@ nav:
   - Your files:
       - guides/assess.md
       - guides/review.md
+      - guides/manifests.md
       - guides/your-files.md
       - guides/loose-files.md
       - guides/collect.md

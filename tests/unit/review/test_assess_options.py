@@ -151,6 +151,10 @@ def test_ignore_does_not_warn_if_files_are_reviewed(words):
     assert NO_EFFECT not in before_the_labs(*words.split(), "--ignore", "fsync")
 
 
+def test_the_review_of_a_manifest_precedes_its_translation():
+    assert "[manifest-unknown]" in before_the_labs("operator.yaml")
+
+
 def test_skip_warns_of_an_unknown_failure():
     messages = before_the_labs("patroni", "--skip", "primary-power-of", "--skip", "primary-power-off")
     assert [line.split()[2] for line in messages.splitlines() if "--skip" in line] == ["primary-power-of"]

@@ -118,8 +118,8 @@ def test_zalandos_placement_is_unknown_without_the_operators_configuration():
 @pytest.mark.parametrize(
     ("text", "rto_s", "severity"),
     [
-        (CLOUDNATIVE, 70, None),
-        (CLOUDNATIVE, 60, "warning"),
+        (CLOUDNATIVE, 85, None),
+        (CLOUDNATIVE, 80, "warning"),
         (CLOUDNATIVE + "  failoverDelay: 60\n", 60, "error"),
         (ZALANDO, 40, None),
         (ZALANDO, 30, "warning"),

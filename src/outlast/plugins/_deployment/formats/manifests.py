@@ -9,6 +9,7 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
@@ -58,7 +59,7 @@ class ManifestDocument:
     line: int
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, eq=False)
 class ManifestResource:
     """A Kubernetes resource in a file.
 
@@ -80,22 +81,22 @@ class ManifestResource:
         """The name of its file."""
         return self.document.file
 
-    @property
+    @cached_property
     def group(self) -> str:
         """Its API group, such as ``postgresql.cnpg.io``, or "" for the core group."""
         return self._text("apiVersion").rpartition("/")[0]
 
-    @property
+    @cached_property
     def kind(self) -> str:
         """Its kind, such as ``Cluster``."""
         return self._text("kind")
 
-    @property
+    @cached_property
     def name(self) -> str:
         """Its name, or ""."""
         return self._text("metadata", "name")
 
-    @property
+    @cached_property
     def namespace(self) -> str:
         """Its namespace, or "" if it states none."""
         return self._text("metadata", "namespace")

@@ -25,6 +25,8 @@ SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
 """With Kubernetes's defaults, the earliest and the latest that the pods of a lost node stop being ready."""
+_PROMOTION_S: Final = 15
+"""From the operator's decision until the Service leads to the new primary, apart from the lease."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
 """An endpoint in the cluster's own namespace."""
@@ -174,10 +176,10 @@ class CloudNativeCluster(OperatedCluster):
         lease_s = self.values.integer("spec", "primaryLease", "leaseDurationSeconds", default=15)
         noticed_s = NODE_LOSS_NOTICED_S[1]
         parts = (
-            f"up to {noticed_s} s until Kubernetes gives up the node, {delay.value:g} s of failoverDelay and, "
-            f"from CloudNativePG 1.30, {lease_s} s for the primary's lease"
+            f"up to {noticed_s} s until Kubernetes gives up the node, {delay.value:g} s of failoverDelay, "
+            f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), and {_PROMOTION_S} s for the promotion"
         )
-        return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s, parts)
+        return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s + _PROMOTION_S, parts)
 
     @property
     def stalled_primary_wait(self) -> StatedNumber:
@@ -264,11 +266,8 @@ class CloudNativeCluster(OperatedCluster):
         if plugin := self._barman_plugin:
             name = self.values.at(*plugin, "parameters", "barmanObjectName").text
             stores = [store for store in self.beside("ObjectStore") if store.resource.name == name]
-            is_ambiguous = len(stores) > 1 and self.closeness(stores[0]) == self.closeness(stores[1])
-            if stores and not is_ambiguous:
-                yield self._archive(
-                    stores[0], ("spec", "configuration"), (*plugin, "parameters", "serverName")
-                )
+            if store := self.closest(stores):
+                yield self._archive(store, ("spec", "configuration"), (*plugin, "parameters", "serverName"))
 
     def _archive(self, store: ResourceValues, section: Path, name_path: Path) -> WalArchive:
         values = self.values

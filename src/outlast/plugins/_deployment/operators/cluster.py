@@ -234,17 +234,20 @@ class OperatedCluster(ABC):
         return ServerParameters(settings, has_patroni=True, manager_sets_sync=is_synchronous)
 
     def beside(self, kind: str) -> list[ResourceValues]:
-        """Return the resources of a kind that may be in its namespace, the closest to its file first."""
-        own = self.values.resource
-        found = [
+        """Return the resources of a kind that may be in its namespace."""
+        namespace = self.values.resource.namespace
+        return [
             values
             for values in self.resources
             if values.resource.kind == kind
-            and (
-                values.resource.namespace == own.namespace or "" in (values.resource.namespace, own.namespace)
-            )
+            and (not namespace or values.resource.namespace in ("", namespace))
         ]
-        return sorted(found, key=lambda values: -self.closeness(values))
+
+    def closest(self, candidates: Sequence[ResourceValues]) -> ResourceValues | None:
+        """Return the resource whose file is closest to its own, or None if there is not exactly one."""
+        best = max(map(self.closeness, candidates), default=0)
+        found = [values for values in candidates if self.closeness(values) == best]
+        return found[0] if len(found) == 1 else None
 
     def closeness(self, values: ResourceValues) -> int:
         """Return how many leading parts another resource's path shares with its own."""

@@ -27,12 +27,13 @@ from outlast.plugins._deployment.operators.kinds import (
     ZALANDO_OPTIONS,
     cluster_type_in,
     is_reviewed,
+    may_be_template,
 )
 from outlast.plugins._deployment.operators.overlays import DEPLOYER_WORDS, KUSTOMIZATION_NAMES, OverlayGraph
 from outlast.plugins._deployment.operators.resource import ResourceValues
 
 _WORDS: Final = (*GROUPS, *ZALANDO_OPTIONS)
-_STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()|#@", re.MULTILINE)
+_STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()", re.MULTILINE)
 """A line of a template that decides which other lines exist."""
 _STATEMENT_IN_COMMENT: Final = re.compile(r"#@ |#@[a-z]+/|#% ")
 """Those of ytt and makejinja, which YAML would skip."""
@@ -116,7 +117,7 @@ def _resources(
         try:
             yield from filter(is_reviewed, _parsed(document))
         except ConfigError as error:
-            if _STATEMENT.search(document.text) or re.search(r"\{\{|\[\[|<<\s*\w|\$[({]", document.text):
+            if may_be_template(document.text):
                 unread.append(document)
             elif cluster_type_in(document.text):
                 errors.append(error)
@@ -170,7 +171,7 @@ def _names(clusters: Sequence[OperatedCluster], taken: Collection[str]) -> list[
     """Qualify a name that repeats by its namespace, or else its directory, its file, or its line."""
     resources = [cluster.values.resource for cluster in clusters]
     bases = [re.sub(r"[^\w.-]+", "-", resource.name).strip("-") or "cluster" for resource in resources]
-    names = []
+    names: list[str] = []
     for base, resource in zip(bases, resources, strict=True):
         rivals = [other for name, other in zip(bases, resources, strict=True) if name == base]
         top = os.path.commonpath([Path(rival.file).absolute().parent for rival in rivals])

@@ -34,12 +34,17 @@ def is_reviewed(resource: ManifestResource) -> bool:
     return is_companion or (resource.group, resource.kind) in CLUSTER_TYPES
 
 
+def may_be_template(text: str) -> bool:
+    """Return whether a text has a mark of Go, Jinja, ERB, Terraform, ytt, makejinja or envsubst."""
+    return re.search(r"\{\{|\{%|<%|%\{|#@|#%|\[\[|<<[ \t]*\w|\$[({]", text) is not None
+
+
 def cluster_type_in(document: str) -> type[OperatedCluster] | None:
     """Return the type of the cluster that a document starts, even if it is a template or does not parse."""
     for (group, kind), cluster_type in CLUSTER_TYPES.items():
         patterns = (
             rf"""^"?apiVersion"?:[ \t]*["']?{re.escape(group)}/""",
-            rf"""^"?kind"?:[ \t]*["']?{kind}\b""",
+            rf"""^"?kind"?:[ \t]*["']?{kind}(?![\w.-])""",
         )
         if group in document and all(re.search(pattern, document, re.MULTILINE) for pattern in patterns):
             return cluster_type

@@ -59,9 +59,7 @@ class ZalandoCluster(PatroniOperatedCluster):
             for values in self.resources
             if values.resource.kind in ("OperatorConfiguration", "ConfigMap")
         ]
-        closest = max(map(self.closeness, found), default=0)
-        found = [values for values in found if self.closeness(values) == closest]
-        return found if len(found) == 1 else []
+        return [closest] if (closest := self.closest(found)) else []
 
     def option(self, section: str, key: str) -> FileSetting:
         """Return a setting of the operator. A ConfigMap has no sections, and holds only text."""

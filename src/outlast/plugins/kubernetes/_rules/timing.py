@@ -72,21 +72,22 @@ def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
     name="shutdown-exceeds-rto",
     title="A pod's smart shutdown can take longer than --rto allows",
     severity="warning",
-    summary="{key} is {value}, so a primary whose pod is deleted can refuse connections for {seconds} s, "
+    summary="{key} is {value}, so deleting the primary's pod can stop new connections for {seconds} s, "
     "but the RTO is {rto} s",
-    consequence="It waits that long for its sessions to end, which those of a pool do not.",
-    correction="Set it to 0, or to a few seconds.",
+    consequence="Before a failover can start, the primary waits for its sessions to end, which those of a pool do not.",
+    correction="Set it to 0.",
     cost="Open transactions are then rolled back when a pod stops.",
     source='CloudNativePG\'s manual, "Postgres Instance Manager", "Shutdown control"',
     example=replace(manifest_example("  smartShutdownTimeout: 180", "  smartShutdownTimeout: 0"), rto_s=90),
 )
 @ManifestCheck
 def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The default is 180 s."""
+    """The default is 180 s. A failover follows, without the time to notice a lost node."""
     if isinstance(cluster, CloudNativeCluster) and cluster.rto_s is not None:
         shutdown = cluster.smart_shutdown
-        if shutdown.value >= cluster.rto_s:
-            yield Problem(shutdown.at, {"seconds": f"{shutdown.value:g}", "rto": f"{cluster.rto_s:g}"})
+        downtime_s = shutdown.value + cluster.failover_wait.longest_s - NODE_LOSS_NOTICED_S[1]
+        if shutdown.value and downtime_s > cluster.rto_s:
+            yield Problem(shutdown.at, {"seconds": f"{downtime_s:g}", "rto": f"{cluster.rto_s:g}"})
 
 
 @ReviewRule(

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.formats.templates import placeholder_in
 from outlast.plugins._deployment.discovery.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
@@ -25,7 +24,7 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import (
 )
 from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.kinds import cluster_type_in
+from outlast.plugins._deployment.operators.kinds import cluster_type_in, may_be_template
 
 _CLOUDNATIVE_CHART: Final = r"""^[ \t-]+chart:[ \t]*["']?cluster["']?[ \t]*$"""
 _WORKLOAD: Final = re.compile(r"""^kind:[ \t]*["']?(StatefulSet|Deployment|Pod)\b""", re.MULTILINE)
@@ -89,7 +88,7 @@ def _release(file: RepositoryFile) -> Unreviewable | None:
     """Describe an operator's resource, or a chart's values. Return None for the values of an unrelated chart."""
     if operator := _operator_of(file):
         summary = f"a cluster of {operator.OPERATOR}"
-        if file.role == "template" or placeholder_in(file.text):
+        if file.role == "template" or may_be_template(file.text):
             return Unreviewable("operator", file.path, f"a template of {summary}", _live_step(operator))
         review = NextStep("to review it", f"outlast assess {argument(file.path)} --review-only")
         return Unreviewable("operator", file.path, summary, translation_step(file.path) or review)
