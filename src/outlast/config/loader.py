@@ -181,7 +181,11 @@ def _drill_in(document: Document, source: str | FilePath, overrides: Sequence[st
     drill = validate(DrillSpec, _named(document, source))
     shipped = (dotted(path) for path, place in document.places.items() if place.file == f"drill {source}")
     stated = tuple(f"{dotted(parse_override(text).path)}." for text in overrides)
-    keys = frozenset(key for key in shipped if not f"{key}.".startswith(stated))
+    keys = frozenset(
+        key
+        for key in shipped
+        if not f"{key}.".startswith(stated) and not any(other.startswith(f"{key}.") for other in stated)
+    )
     object.__setattr__(drill, "shipped_keys", keys)
     return drill
 

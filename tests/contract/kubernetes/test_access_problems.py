@@ -268,8 +268,8 @@ def test_the_partition_lasts_until_cloudnative_pg_can_fail_over(orders: Orders) 
         return prepared.plan[0].heal, prepared.drill.duration_s
 
     assert lengths("zalando") == (40, 55)
-    assert lengths("cloudnative-pg") == (235, 250)
-    assert lengths("cloudnative-pg", "duration=5m") == (235, 300)
+    assert lengths("cloudnative-pg") == (245, 260)
+    assert lengths("cloudnative-pg", "duration=5m") == (245, 300)
     assert lengths("cloudnative-pg", "timeline.0.heal=10s") == (10, 55)
     assert lengths("cloudnative-pg", "timeline.0.heal=40s") == (40, 55)
     for duration in ("55s", "60s"):
@@ -277,12 +277,15 @@ def test_the_partition_lasts_until_cloudnative_pg_can_fail_over(orders: Orders) 
             lengths("cloudnative-pg", f"duration={duration}")
 
 
-def test_only_the_rate_of_a_built_in_drill_is_lowered_for_the_relay(orders: Orders, tmp_path: Path) -> None:
-    def rate(source: str, *overrides: str) -> float | None:
-        return attach("orders", LOOK).restrict(load_drill(source, overrides)).workload["append"].rate_per_s
+def test_only_the_load_of_a_built_in_drill_is_lowered_for_the_relay(orders: Orders, tmp_path: Path) -> None:
+    def load(source: str, *overrides: str) -> tuple[float | None, int]:
+        append = attach("orders", LOOK).restrict(load_drill(source, overrides)).workload["append"]
+        return append.rate_per_s, append.clients.follow
 
-    orders.record("load")
+    orders.record("load", operator="cloudnative-pg")
     own = tmp_path / "switchover.yaml"
-    own.write_text("workload: {append: {rate: 500/s}}")
-    assert rate("switchover") == rate("switchover", "workload.append.clients=2") == 40
-    assert rate("switchover", "workload.append.rate=500/s") == rate(str(own)) == 500
+    own.write_text("workload: {append: {clients: 8, rate: 500/s}}")
+    assert load("switchover") == load("primary-partition") == (40, 4)
+    assert load("primary-partition", "workload.append.clients.follow=8") == (40, 8)
+    assert load("switchover", "workload.append.rate=500/s") == (500, 4)
+    assert load(str(own)) == (500, 8)

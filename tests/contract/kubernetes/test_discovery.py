@@ -124,7 +124,7 @@ async def test_cloudnative_pg_is_found_by_its_labels_and_then_by_its_resource(ob
     assert (login(found), found.sync, found.outage_s) == (
         ("app", "app", "orders-app/password"),
         "unknown",
-        205,
+        215,
     )
     assert section(found, "operator", "resource", "service") == ["cloudnative-pg", "orders", "orders-rw"]
     objects.allow("cloudnative-pg")
@@ -132,9 +132,22 @@ async def test_cloudnative_pg_is_found_by_its_labels_and_then_by_its_resource(ob
     assert (login(found), found.sync, found.outage_s) == (
         ("postgres", "postgres", "root/password"),
         "quorum",
-        87,
+        97,
     )
     assert login(await find(objects, user="app")) == ("app", "app", "orders-app/password")
+
+
+@pytest.mark.parametrize(
+    ("state", "present", "absent"),
+    [("failover", ["orders-2", "orders-3"], "orders-1")],
+)
+async def test_an_instance_of_cloudnative_pg_without_a_pod_is_named_in_a_warning(
+    objects: Objects, caplog: pytest.LogCaptureFixture, state: str, present: list[str], absent: str
+) -> None:
+    objects.cloudnative(state)
+    objects.allow("cloudnative-pg")
+    assert pods(await find(objects)) == present
+    assert f"instances without a pod are left out: {absent}\n" in caplog.text
 
 
 async def test_zalando_is_found_by_its_labels_and_then_by_its_resource(objects: Objects) -> None:
@@ -219,7 +232,7 @@ async def test_attaching_again_follows_the_pods_and_keeps_edits(
         file, replace(await find(objects, "orders?relay-image=mine"), connection={"sslmode": "require"})
     )
     file.write_text(file.read_text() + "# agreed\n")
-    api_server.request("DELETE", f"/api/v1/namespaces/{objects.namespace}/pods/orders-2")
+    api_server.request("DELETE", f"/api/v1/namespaces/{objects.namespace}/pods/orders-2?gracePeriodSeconds=0")
     objects.pod("orders-5", {"cnpg.io/cluster": "orders", "cnpg.io/podRole": "instance"})
     found = await find(objects, earlier=read_file(file), service="orders-ro")
     _, notes = await update_file(file, found, StatedOptions())

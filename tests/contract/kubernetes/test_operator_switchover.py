@@ -65,34 +65,47 @@ async def test_cloudnative_pg_gets_the_status_that_its_own_plugin_writes(objects
     objects.cloudnative()
     path = objects.path("cloudnative-pg")
     before, manager = objects.api.get(path), await manager_in(objects.namespace)
-    assert (await manager.leadership()).leader == "orders-1"
+    assert (await manager.leadership()).leader == "orders-2"
     with pytest.raises(OutlastError, match="denied the switchover") as denied:
-        await manager.switchover("orders-1", "orders-2")
+        await manager.switchover("orders-2", "orders-1")
     assert "patch on clusters/status" in str(denied.value.hint)
     objects.allow("cloudnative-pg", switchover=True)
     server = ServerIdentity("8", "orders", None, is_standby=False, slots=frozenset(), shows_slots=False)
-    await manager.verify({"orders-1": server})
+    await manager.verify({"orders-2": server})
     with pytest.raises(OutlastError, match="a different system identifier"):
-        await manager.switchover("orders-1", "orders-2")
+        await manager.switchover("orders-2", "orders-1")
     assert objects.api.get(path) == before
 
-    await manager.verify({"orders-1": replace(server, system_id="7")})
+    await manager.verify({"orders-2": replace(server, system_id=before["status"]["systemID"])})
     with pytest.raises(OutlastError, match="no standby was proven to be caught up"):
-        await manager.switchover("orders-1", None)
+        await manager.switchover("orders-2", None)
     assert objects.api.get(path) == before
-    await manager.switchover("orders-1", "orders-3")
+    await manager.switchover("orders-2", "orders-3")
     after = objects.api.get(path)
     status = after["status"]
-    assert (after["spec"], status["currentPrimary"]) == (before["spec"], "orders-1")
+    assert (after["spec"], status["currentPrimary"]) == (before["spec"], "orders-2")
     assert (status["targetPrimary"], status["phase"]) == ("orders-3", "Switchover in progress")
     assert status["phaseReason"] == "Switching over to orders-3" and status[
         "targetPrimaryTimestamp"
     ].endswith("Z")
-    assert [(one["type"], one["status"]) for one in status["conditions"]] == [
-        *(("ContinuousArchiving", "True"), ("Ready", "False"))
-    ]
+    conditions = {condition["type"]: condition["status"] for condition in status["conditions"]}
+    assert conditions == {condition["type"]: "True" for condition in before["status"]["conditions"]} | {
+        "Ready": "False"
+    }
     with pytest.raises(OutlastError, match="as a stable primary"):
-        await manager.switchover("orders-1", "orders-2")
+        await manager.switchover("orders-2", "orders-1")
+
+
+async def test_cloudnative_pg_is_not_asked_during_a_failover(objects: Objects) -> None:
+    objects.cloudnative("failover")
+    objects.allow("cloudnative-pg", switchover=True)
+    before, manager = objects.api.get(objects.path("cloudnative-pg")), await manager_in(objects.namespace)
+    assert (await manager.leadership()).leader is None
+    with pytest.raises(OutlastError, match="the primary orders-1 has no pod"):
+        await manager.switchover("orders-1", "orders-3")
+    with pytest.raises(OutlastError, match="does not yet report orders-2 as a stable primary"):
+        await manager.switchover("orders-2", "orders-3")
+    assert objects.api.get(objects.path("cloudnative-pg")) == before
 
 
 @pytest.mark.parametrize(

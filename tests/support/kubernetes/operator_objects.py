@@ -1,5 +1,6 @@
-"""The objects that each operator creates for a cluster ``orders``, written after its documentation.
+"""The objects that each operator creates for a cluster ``orders``.
 
+Those of CloudNativePG were recorded from the real operator; the others were written after the documentation.
 No operator runs. The CRDs are minimal ones that keep every field; OUTLAST_TEST_CRDS may name a directory with the
 operators' own, which validate and add defaults.
 """
@@ -12,10 +13,14 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Any
+
+from ruamel.yaml import YAML
 
 from kubernetes.api import Api, Resource, resource, wait
 
+RECORDED = Path(__file__).with_name("recorded")
 PASSWORD = "s3cret-of-the-test"
 CRUNCHY = "postgres-operator.crunchydata.com"
 KINDS = {
@@ -141,26 +146,24 @@ class Objects:
         if status:
             self.api.request("PATCH", f"{path}/status", {"status": status})
 
-    def cloudnative(self, **spec: Any) -> None:
-        cluster = {"cnpg.io/cluster": "orders"}
-        ready = {"type": "Ready", "status": "True", "reason": "ClusterIsReady", "message": "Cluster is Ready"}
-        conditions = [
-            one | {"lastTransitionTime": "2020-01-01T00:00:00Z"}
-            for one in (ready | {"type": "ContinuousArchiving"}, ready)
-        ]
-        status = {"currentPrimary": "orders-1", "targetPrimary": "orders-1", "conditions": conditions}
-        self.custom(
-            "cloudnative-pg", {"instances": 3, "storage": {"size": "1Gi"}, **spec}, status | {"systemID": "7"}
-        )
-        for number, role in enumerate(("primary", "replica", "replica"), 1):
-            self.pod(
-                f"orders-{number}", cluster | {"cnpg.io/podRole": "instance", "cnpg.io/instanceRole": role}
-            )
-        self.pod("orders-pooler-x", cluster | {"cnpg.io/podRole": "pooler"}, owner="ReplicaSet/orders-pooler")
-        self.pod("orders-4-join-x", cluster | {"cnpg.io/jobRole": "join"}, owner="Job/orders-4-join")
-        self.service("orders-ro", selector=cluster | {"cnpg.io/instanceRole": "replica"})
-        self.service("orders-rw", selector=cluster | {"cnpg.io/instanceRole": "primary"})
+    def cloudnative(self, state: str = "healthy", **spec: Any) -> None:
+        """Create the objects that were recorded from the real operator in a state. ``spec`` changes the cluster's."""
+        for document in YAML(typ="safe", pure=True).load_all(RECORDED / f"cloudnative-{state}.yaml"):
+            if document["kind"] == "Cluster":
+                self.custom("cloudnative-pg", document["spec"] | spec, document["status"])
+            else:
+                self._replay(document)
         self.secret("orders-app", {"username": "app", "password": PASSWORD, "dbname": "app"})
+
+    def _replay(self, document: Resource) -> None:
+        """Create a recorded object with its status."""
+        version = document["apiVersion"]
+        group = f"/api/{version}" if version == "v1" else f"/apis/{version}"
+        collection = f"{group}/namespaces/{self.namespace}/{document['kind'].lower()}s"
+        path = f"{collection}/{document['metadata']['name']}"
+        self.api.request("POST", collection, document)
+        if "status" in document:
+            self.api.request("PATCH", f"{path}/status", {"status": document["status"]})
 
     def zalando(self) -> None:
         spec = {

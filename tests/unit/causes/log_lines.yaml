@@ -11,6 +11,8 @@ recorded:
     - "connection to server at \"192.0.2.10\", port 5000 failed: FATAL: no pg_hba.conf entry for host \"127.0.0.1\", user \"app\", database \"shop\", no encryption"
     - "consuming input failed: could not receive data from server: Connection timed out"
     - "not sent: no connection within 2 s"
+  cloudnative-pg:
+    - "INFO: Primary lease not yet acquired, retrying"
   etcd:
     - "raft2026/12/30 03:38:20 INFO: 635af50ff6209e0 became leader at term 2"
     - "raft2026/12/30 03:38:20 INFO: 635af50ff6209e0 is starting a new election at term 1"

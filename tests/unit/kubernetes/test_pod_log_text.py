@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 import pytest
+from kubernetes.operator_objects import RECORDED
 
 from outlast.plugins._deployment.log_text import CHARS_MAX, clean, message_of
 from outlast.plugins.kubernetes import log_file
 from outlast.plugins.kubernetes.events import events_since, time_ns
 from outlast.plugins.kubernetes.log_file import LINES_PER_S_MAX, PodLogFile
 from outlast.units import NS_PER_S
+
+CLOUDNATIVE_LINES = (RECORDED / "cloudnative-logs.jsonl").read_text().splitlines()
+"""Recorded from CloudNativePG 1.30.0: PostgreSQL's records, the instance manager's and PgBouncer's."""
 
 
 def logged(text: str, second: int = 0, number: int = 0) -> bytes:
@@ -51,13 +54,30 @@ def test_a_line_is_bounded_and_has_no_control_characters() -> None:
     [
         ("2026-01-01 10:00:00,123 INFO: promoted self", "INFO: promoted self"),
         ("2026-01-01 11:00:00.123 CET [7] LOG:  ready", "[7] LOG:  ready"),
-        (json.dumps({"level": "info", "msg": "Shutting down"}), "INFO: Shutting down"),
-        (json.dumps({"record": {"process_id": "7", "error_severity": "LOG", "message": "m"}}), "[7] LOG:  m"),
         ('{"level": 3}', '{"level": 3}'),
     ],
 )
 def test_a_message_is_read_from_each_format(line: str, message: str) -> None:
     assert message_of(line) == message
+
+
+def test_the_messages_of_cloudnative_pg_are_read_from_its_records() -> None:
+    assert list(map(message_of, CLOUDNATIVE_LINES)) == [
+        "[35] LOG:  received promote request",
+        "[211] ERROR:  cannot execute INSERT in a read-only transaction",
+        "[690] FATAL:  the database system is shutting down",
+        "INFO: Acquired primary lease",
+        "ERROR: failed to run wal-archive command switchover in progress, refusing archiving",
+        "INFO: server promoted",
+        "[12] LOG listening on 0.0.0.0:5432",
+    ]
+
+
+def test_a_flood_does_not_hide_the_instance_manager_of_cloudnative_pg(tmp_path: Path) -> None:
+    server, manager = CLOUDNATIVE_LINES[0], CLOUDNATIVE_LINES[3]
+    file = PodLogFile(tmp_path / "a.log", 0, ())
+    file.add([*(logged(server, 0, n) for n in range(1000)), logged(manager)])
+    assert file.path.read_text(encoding="utf-8").endswith("INFO: Acquired primary lease\n")
 
 
 def test_lines_get_this_machines_time_and_a_resumed_stream_repeats_none(tmp_path: Path) -> None:

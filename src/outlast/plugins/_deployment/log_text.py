@@ -44,13 +44,15 @@ def clean(text: str, secrets: Iterable[str] = ()) -> str:
 
 
 def message_of(line: str) -> str:
-    """Extract a log line's message. CloudNativePG's JSON records are formatted like PostgreSQL or Patroni lines."""
+    """Extract a log line's message. CloudNativePG's JSON records are formatted like plain log lines."""
     if not line.startswith("{"):
         own_time = _OWN_TIME.match(line)
         return line[own_time.end() :] if own_time else line
     try:
         entry = json.loads(line)
         if record := entry.get("record"):
+            if "pid" in record:  # PgBouncer
+                return f"[{record['pid']}] {record['level']} {record['msg']}"
             return f"[{record['process_id']}] {record['error_severity']}:  {record['message']}"
         level = entry.get("level") or entry["levelname"]
         return f"{level.upper()}: {entry.get('msg') or entry['message']} {entry.get('error', '')}".strip()

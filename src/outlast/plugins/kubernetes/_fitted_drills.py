@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from outlast.config import DrillSpec, load_drill
+from outlast.config import ClientsSpec, DrillSpec, load_drill
 from outlast.errors import UnavailableError
 from outlast.plugins.kubernetes.operators.cloudnative import _outage_s
 
@@ -14,24 +15,33 @@ LOG: Final = logging.getLogger(__name__)
 
 RATE_PER_S_MAX: Final = 40.0
 """Each write passes through kubectl, the API server and a kubelet, where it costs about 1.5 ms of CPU time."""
+CLIENTS_MAX: Final = 4
+"""During an outage, each client keeps repeating its TLS handshake and its login."""
 PARTITION: Final = "primary-partition"
 LIVENESS_S: Final = 30
 """The default of ``livenessProbeTimeout``."""
 
 
-def slowed(drill: DrillSpec) -> DrillSpec:
-    """Return the drill with its built-in rate of writes lowered to one that the relay can carry."""
-    load = drill.workload.get("append")
-    if load is None or "workload.append.rate" not in drill.shipped_keys:
+def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
+    """Return the drill with its built-in rate and number of clients lowered to what the relay can carry.
+
+    Args:
+        shipped_keys: Those of the drill as it was loaded. A changed copy of a drill has none.
+    """
+    if (usual := drill.workload.get("append")) is None:
         return drill
-    if load.rate_per_s is None or load.rate_per_s <= RATE_PER_S_MAX:
+    load, changes = usual, []
+    if "workload.append.rate" in shipped_keys and (usual.rate_per_s or 0) > RATE_PER_S_MAX:
+        load = replace(load, rate_per_s=RATE_PER_S_MAX)
+        changes.append(f"{RATE_PER_S_MAX:g} writes per second instead of {usual.rate_per_s:g}")
+    if "workload.append.clients" in shipped_keys and usual.clients.follow > CLIENTS_MAX:
+        # The cluster pins a session to each pod anyway, at a rate that does not flood the standbys' logs.
+        load = replace(load, clients=ClientsSpec(follow=CLIENTS_MAX))
+        changes.append(f"{CLIENTS_MAX} clients instead of {usual.clients.follow}")
+    if not changes:
         return drill
-    LOG.warning(
-        "note: the clients write %g rows per second instead of %g, because they connect through the relay",
-        RATE_PER_S_MAX,
-        load.rate_per_s,
-    )
-    return replace(drill, workload={**drill.workload, "append": replace(load, rate_per_s=RATE_PER_S_MAX)})
+    LOG.warning("note: through the relay, the drill uses %s", ", and ".join(changes))
+    return replace(drill, workload={**drill.workload, "append": load})
 
 
 def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:

@@ -259,11 +259,12 @@ class KubernetesCluster(AttachedCluster):
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Fit the drill to ``limits``, the relay and the operator. Reject it if it outlasts the relay's deadline."""
-        from outlast.plugins.kubernetes._fitted_drills import lengthened, slowed
+        from outlast.plugins.kubernetes._fitted_drills import lengthened, lightened
 
+        shipped = drill.shipped_keys
         if self.section.operator == "cloudnative-pg":
             drill = lengthened(drill, self.model.outage_s)
-        drill = slowed(drill)
+        drill = lightened(drill, shipped)
         if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
             raise UnavailableError(
                 f"{drill.name} runs for longer than the relay pod's deadline of {RUN_MAX_S // 3600} h",

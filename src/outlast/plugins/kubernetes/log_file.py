@@ -20,7 +20,7 @@ LINES_PER_S_MAX: Final = 100
 """The rate limit, which applies separately to ordinary and severe lines. Logs share an event loop with the relay."""
 REMEMBERED_MAX: Final = 2000
 
-_SEVERE: Final = re.compile(rb"WARNING|FATAL|PANIC|CRITICAL|INFO: ")
+_SEVERE: Final = re.compile(rb'WARNING|FATAL|PANIC|CRITICAL|INFO: |"logger":"instance-manager"')
 _READ_ONLY: Final = b" in a read-only transaction"
 
 

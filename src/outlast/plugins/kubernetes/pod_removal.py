@@ -18,7 +18,11 @@ from outlast.timeout_scaling import scaled
 if TYPE_CHECKING:
     from outlast.plugins.kubernetes.cluster import KubernetesCluster
 
-EVICT_AGAIN_S: Final = 2.0
+EVICT_AGAIN_S: Final = 5.0
+"""The interval of ``kubectl drain``.
+
+An eviction that overtakes CloudNativePG's switchover causes a smart shutdown, so a shorter one would add downtime.
+"""
 CONNECT_TIMEOUT_S: Final = 2.0
 _PROTOCOL_3: Final = 3 << 16
 _CANNOT_CONNECT_NOW: Final = b"\0C57P03\0"

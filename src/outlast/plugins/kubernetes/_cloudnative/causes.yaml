@@ -50,6 +50,19 @@ rules:
         risk: none
     permanent: true
 
+  - id: hung-primary-keeps-lease
+    explains: [outage, no-failover]
+    cause: >-
+      PostgreSQL on {node} hung, but its instance manager kept renewing the primary's lease, so the standby that the
+      operator had chosen could not be promoted; {outcome}.
+    when:
+      - {log: fault, node: subject, lasting: true, timer: true, match: '^process_pause'}
+      - {log: cloudnative-pg, node: other, match: 'INFO: Primary lease not yet acquired'}
+    remedy:
+      - text: No setting prevents this in CloudNativePG 1.30.0. Alert on a Cluster that stays in the phase "Failing over".
+        risk: none
+    permanent: true
+
   - id: kubelet-lost
     explains: [outage, no-failover]
     cause: >-

@@ -59,6 +59,8 @@ class ResourceManager(ABC):
     async def switchover(self, leader: str, target: str | None) -> None:
         """Request a switchover. Raises ClusterError, or UnavailableError if Kubernetes denies the request."""
         pods = await self._pods()
+        if leader not in pods:
+            raise ClusterError(f"the primary {leader} has no pod, so no switchover was requested")
         ready = {
             node: pod for node, pod in pods.items() if node != leader and pod.ready and not pod.terminating
         }

@@ -6,6 +6,7 @@ Sources: its documentation, "Automated failover", "Postgres instance manager" an
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -18,12 +19,15 @@ from outlast.plugins.kubernetes.operators.base import ClusterKind, DatabaseLogin
 from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
 from outlast.plugins.kubernetes.pod import Pod
 
+LOG: Final = logging.getLogger(__name__)
+
 _CLUSTER: Final = "cnpg.io/cluster"
 _ROLE: Final = "cnpg.io/instanceRole"
 _INSTANCE: Final = {"cnpg.io/podRole": "instance"}
 NODE_LOSS_S: Final = 55
 """How long Kubernetes takes by default to mark the pods of a lost node as not ready."""
-PROMOTION_S: Final = 10
+PROMOTION_S: Final = 20
+"""The fast shutdown, the promotion, and up to one period of the readiness probe until the Service has an endpoint."""
 
 
 class CloudNativePG(ClusterKind):
@@ -43,6 +47,7 @@ class CloudNativePG(ClusterKind):
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
         """Return the layout from the resource, falling back to the operator's defaults."""
         spec = dig(group.resource, "spec", {})
+        _warn_of_absent_pods(group)
         is_old = any("role" in pod.labels and _ROLE not in pod.labels for pod in group.pods)
         return Layout(
             selector={_CLUSTER: group.name, **_INSTANCE},
@@ -50,6 +55,17 @@ class CloudNativePG(ClusterKind):
             logins=_logins(group.name, spec),
             services=(dig(group.resource, "status.writeService", f"{group.name}-rw"),),
             managed=Discovered(sync=_sync_policy(spec) if spec else None, outage_s=_outage_s(spec)),
+        )
+
+
+def _warn_of_absent_pods(group: PodGroup) -> None:
+    """The operator recreates a deleted primary's pod only after the failover, and a new instance starts as a job."""
+    names = set(dig(group.resource, "status.instanceNames", ()))
+    if absent := sorted(names - {pod.name for pod in group.pods}):
+        LOG.warning(
+            "warning: instances without a pod are left out: %s\nhint: attach %s again once it is healthy",
+            ", ".join(absent),
+            group.name,
         )
 
 

@@ -3,7 +3,7 @@
 # or until the cluster's failover timeouts have passed. The pod may also move to another node and remain the primary.
 # Expected verdict: pass.
 title: Drain the primary's node and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
+workload: {append: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: node_drain, on: primary, heal: after_failover}
 duration: 4m  # maximum duration; CloudNativePG gives a primary three minutes to shut down

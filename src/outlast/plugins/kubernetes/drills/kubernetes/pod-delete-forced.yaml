@@ -2,7 +2,7 @@
 # Method: the same as pod-delete, but without a grace period, like kubectl delete pod --force --grace-period=0.
 # Expected verdict: pass.
 title: Force-delete the primary's pod and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
+workload: {append: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: pod_delete, on: primary, heal: 0s, params: {force: true}}
 duration: 90s

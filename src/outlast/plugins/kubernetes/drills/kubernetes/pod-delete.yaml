@@ -1,9 +1,9 @@
 # Goal: the primary's pod can be deleted at any time without losing a committed write.
-# Method: eight clients write through the Service, and one more stays connected to each pod. The primary's pod is
+# Method: four clients write through the Service, and one more stays connected to each pod. The primary's pod is
 # deleted with its grace period. Either a standby is promoted or the new pod becomes the primary; both are correct.
 # Expected verdict: pass.
 title: Delete the primary's pod and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
+workload: {append: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: pod_delete, on: primary, heal: 0s}
 duration: 4m  # maximum duration; CloudNativePG gives a primary three minutes to shut down

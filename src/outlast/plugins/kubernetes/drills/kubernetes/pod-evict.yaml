@@ -3,7 +3,7 @@
 # the drill is refused before it starts, and a suite skips it.
 # Expected verdict: pass.
 title: Evict the primary's pod and check that no committed write is lost
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 40/s}}
+workload: {append: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: pod_evict, on: primary, heal: 0s}
 duration: 4m  # maximum duration; CloudNativePG gives a primary three minutes to shut down
