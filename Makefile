@@ -87,6 +87,8 @@ test-ci: lint test ## also run a failover on each manager, an assessment and the
 test-all: test-ci ## also test every system, fault and runtime
 	@failed=0; $(call with_labs,$(REST)); exit $$failed
 
+# For the tests of CloudNativePG: see docs/contributing/kubernetes-tests.md.
+test-kubernetes: export OUTLAST_TEST_CLOUDNATIVE_PG ?=
 test-kubernetes: ## run drills on a local three-node Kubernetes (needs root); ALL=1 adds the slow ones
 	@[ "$$(id -u)" = 0 ] || { echo "test-kubernetes: Kubernetes nodes need root: sudo make test-kubernetes" >&2; exit 2; }
 	@$(MAKE) --no-print-directory dev kubernetes-programs

@@ -2,50 +2,20 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 
 import pytest
 from kubernetes.database import Database
+from kubernetes.power_switch import add_power_switch
 from program import outlast
 from verdicts import assert_sound
 
-from kubernetes import lifetime
-
-SWITCH = """
-case $2 in
-  {pod}) ;;
-  *) echo "unexpected target $2" >&2; exit 2 ;;
-esac
-case $1 in
-  is-off) test ! -e {cgroup} ;;
-  *) exec {command} "$1" {cluster} {node} ;;
-esac
-"""
-HOOKS = """
-hooks:
-  host_power_off:
-    inject: [sh, "{switch}", kill-node, "{{node}}"]
-    prove: [sh, "{switch}", is-off, "{{node}}"]
-    heal: [sh, "{switch}", start-node, "{{node}}"]
-"""
-
 
 def attach_with_power_switch(database: Database, pod: str, folder: Path) -> None:
-    switch, file = folder / "switch.sh", folder / "orders.yaml"
-    node = database.node_of(pod)
-    switch.write_text(
-        SWITCH.format(
-            pod=pod,
-            node=node,
-            cgroup=shlex.quote(str(database.cluster.nodes[node].machine.cgroup.folders[0])),
-            command=shlex.join(lifetime.COMMAND),
-            cluster=database.cluster.folder.name,
-        )
-    )
+    file = folder / "orders.yaml"
     found = outlast("attach", database.url, "-o", str(file))
     assert found.code == 0, found.err
-    file.write_text(file.read_text() + HOOKS.format(switch=switch))
+    add_power_switch(file, database.cluster, pod, database.node_of(pod))
     allowed = outlast("attach", str(file), "--allow", "load", "--allow", "faults=host_power_off")
     assert allowed.code == 0, allowed.err
 

@@ -110,3 +110,24 @@ CLAIMS = (
     ),
     Claim("chaos --duration 60 --seed 7", 0, alive, took_s=600),
 )
+
+
+def down_for(run: Run, seconds: float) -> bool:
+    """Whether new connections failed for longer than this, and nothing but downtime went wrong."""
+    return bool(run["connect_outage_s"] > seconds and not run["acked_lost"] and not run["two_writers_s"])
+
+
+CLOUDNATIVE_CLAIMS = (
+    Claim(
+        "drill pod-delete --lab shop --set checks.outage_s=60s", 1, lambda run: down_for(run, 175), took_s=500
+    ),
+    Claim("drill primary-pause --lab shop", 1, lambda run: down_for(run, 200), took_s=600),
+    Claim(
+        "drill primary-power-off --lab shop --set checks.outage_s=35s",
+        1,
+        lambda run: run["connect_outage_s"] > 50,
+        took_s=500,
+    ),
+    Claim("drill primary-partition --lab shop", 1, two_writers, took_s=700),
+)
+"""These need the real operator, so tests/kubernetes/test_cloudnative_drills.py runs them."""

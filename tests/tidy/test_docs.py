@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 import pytest
-from claims import CLAIMS
+from claims import CLAIMS, CLOUDNATIVE_CLAIMS
 from usage import check_command
 
 from outlast.experiments.suites.suite import load_suite
@@ -62,7 +62,8 @@ def test_each_row_of_the_track_record_is_in_a_suite_or_has_a_claim(command: str)
         case ["drill", name] if name in load_suite("track-record").drills:
             assert name in drills_with_weaknesses()
         case _:
-            assert command in {claim.words for claim in CLAIMS}, "add it to tests/support/claims.py"
+            claimed = {claim.words for claim in (*CLAIMS, *CLOUDNATIVE_CLAIMS)}
+            assert command in claimed, "add it to tests/support/claims.py"
 
 
 def test_every_weakness_in_the_suite_has_a_row_in_the_track_record() -> None:

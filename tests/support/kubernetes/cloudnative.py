@@ -65,6 +65,18 @@ def wait_until_ready(cluster: Cluster) -> None:
     wait(is_ready, f"the operator: see kubectl logs --namespace {NAMESPACE} {DEPLOYMENT}", 240)
 
 
+def move_from(cluster: Cluster, node: str) -> None:
+    """Move the operator off a node. If it dies with the primary's node, no failover starts for five minutes."""
+    where = ["--namespace", NAMESPACE, f"--field-selector=spec.nodeName={node}"]
+    if cluster.api.kubectl("get", "pods", *where, "--output=name"):
+        cluster.api.kubectl("cordon", node)
+        try:
+            cluster.api.kubectl("delete", "pods", *where)
+            wait_until_ready(cluster)
+        finally:
+            cluster.api.kubectl("uncordon", node)
+
+
 def _route_to_webhooks(cluster: Cluster) -> None:
     """Let the API server reach the webhooks' port. The pods stay unreachable otherwise, as from a laptop."""
     routes = [f"ip route add {pods_of(number)} via {address_of(number)} table 100" for number in NUMBERS]
