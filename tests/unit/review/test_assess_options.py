@@ -83,7 +83,9 @@ def test_every_option_is_for_the_review_or_listed_here():
         "--resume",
         "--compose",
         "--allow-network",
-    }  # test_in_place.py has these
+        "--kubernetes",
+        "--allow",
+    }  # the tests of each place have these
     assert names - LAB_OPTIONS.keys() - of_places == {
         "sources",
         "--review-only",

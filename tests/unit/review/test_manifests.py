@@ -92,7 +92,8 @@ def test_the_defaults_of_cloudnative_are_only_trade_offs():
         DEFAULT + "  maxSyncReplicas: 1\n  postgresql: {parameters: {synchronous_commit: 'off'}}\n",
         ZALANDO.replace("    parameters:\n", "    parameters:\n      synchronous_commit: local\n"),
         CRUNCHY + "      postgresql: {parameters: {synchronous_commit: off}}\n",
-        PERCONA + "  config: {parameters: {synchronous_commit: local}}\n",
+        CRUNCHY + "  config: {parameters: {synchronous_commit: local}}\n",
+        PERCONA + "      postgresql: {parameters: {synchronous_commit: local}}\n",
     ],
 )
 def test_synchronous_commit_defeats_the_standby_under_every_operator(text):

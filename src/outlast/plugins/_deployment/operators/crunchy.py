@@ -29,7 +29,10 @@ class CrunchyCluster(PatroniOperatedCluster):
     OPERATOR = "Crunchy's operator"
     LIVE_RESOURCES = "postgresclusters"
     DYNAMIC = ("spec", "patroni", "dynamicConfiguration")
-    PARAMETERS = (("spec", "config", "parameters"), (*DYNAMIC, "postgresql", "parameters"))
+    PARAMETERS: ClassVar[Sequence[Path]] = (
+        ("spec", "config", "parameters"),
+        (*DYNAMIC, "postgresql", "parameters"),
+    )
     TIMING: ClassVar[dict[str, Path]] = {
         "ttl": ("spec", "patroni", "leaderLeaseDurationSeconds"),
         "loop_wait": ("spec", "patroni", "syncPeriodSeconds"),
@@ -193,3 +196,4 @@ class PerconaCluster(CrunchyCluster):
 
     OPERATOR = "Percona's operator"
     LIVE_RESOURCES = "perconapgclusters"
+    PARAMETERS = CrunchyCluster.PARAMETERS[1:]  # its spec.config has only files

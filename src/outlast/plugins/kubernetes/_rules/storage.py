@@ -173,8 +173,8 @@ def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
     example=RuleExample(
         cluster="cloudnative pair",
         files="clusters.yaml",
-        bad="serverName: shop}",
-        good="serverName: billing}",
+        bad="serverName: shop",
+        good="serverName: billing",
     ),
 )
 @ManifestCheck

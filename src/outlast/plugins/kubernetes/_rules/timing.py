@@ -14,6 +14,7 @@ from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_exa
 
 _LONG_WAIT_S: Final = 60
 _EARLIER_FAILOVER: Final = "A shorter disturbance then causes a failover."
+_USUAL_PARTS: Final = "the time to notice that, the delays in the manifest, and the promotion"
 _FAILOVER_SOURCE: Final = "CloudNativePG's manual, \"Automated failover\"; Patroni's ha.py"
 _ISOLATION_CHECK: Final = ("spec", "probes", "liveness", "isolationCheck", "enabled")
 
@@ -26,7 +27,7 @@ _ISOLATION_CHECK: Final = ("spec", "probes", "liveness", "isolationCheck", "enab
     consequence="When the primary's node fails, the waits are: {parts}.",
     correction="{remedy}, or accept a longer downtime.",
     cost=_EARLIER_FAILOVER,
-    usual_words={"takes": "takes longer", "remedy": "Lower it"},
+    usual_words={"takes": "takes longer", "remedy": "Lower it", "parts": _USUAL_PARTS},
     source=_FAILOVER_SOURCE,
     example=replace(manifest_example("  failoverDelay: 120", "  failoverDelay: 0"), rto_s=90),
 )
@@ -55,6 +56,7 @@ def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     consequence="When the primary's node fails, the waits are: {parts}.",
     correction="Lower it, or state the downtime that you accept with --rto.",
     cost=_EARLIER_FAILOVER,
+    usual_words={"parts": _USUAL_PARTS},
     source=_FAILOVER_SOURCE,
     example=manifest_example("  failoverDelay: 120", "  failoverDelay: 0"),
 )
