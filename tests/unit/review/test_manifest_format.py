@@ -70,6 +70,11 @@ def test_invalid_syntax_names_the_file(value):
     assert raised.value.line >= 18
 
 
+def test_json_may_escape_a_character_as_two_surrogates():
+    note = "\U0001f527 \\ud83d\\udd27"
+    assert read(json.dumps({**CLUSTER, "note": note}))[0].get("note") == note
+
+
 def test_aliases_cannot_expand_without_limit():
     levels = "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n}, ' * 9}]\n" for n in range(12))
     with pytest.raises(ConfigError, match="more than"):

@@ -222,6 +222,11 @@ def test_invalid_syntax_is_an_error_with_its_line():
     assert (item.rule, item.severity, item.line) == ("syntax", "error", 6)
 
 
+def test_invalid_json_is_an_error_too():
+    text = json.dumps(yaml.safe_load(CLOUDNATIVE), indent=2)
+    assert found({"db.json": text[:-1]}) == {"syntax": "error"}
+
+
 def test_the_value_of_a_fixed_parameter_is_not_shown():
     write({"db.yaml": DEFEATED.replace("synchronous_commit: local", f"archive_command: push --key {SECRET}")})
     (item,) = review_clusters(["db.yaml"]).items

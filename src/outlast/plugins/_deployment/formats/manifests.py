@@ -28,6 +28,7 @@ _VALUES_MAX: Final = 500_000
 _DEPTH_MAX: Final = 100
 _SEPARATOR: Final = re.compile(r"^(?=---(?:\s|$))", re.MULTILINE)
 _DEFINITION: Final = re.compile(r"""^kind:[ \t]*["']?CustomResourceDefinition\b""", re.MULTILINE)
+_SURROGATES: Final = re.compile(r"\\\\|(\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2})")
 _WORDS: Final[Mapping[str, bool | None]] = {
     spelling: value
     for words, value in (("y yes on true", True), ("n no off false", False), ("null ~", None))
@@ -164,7 +165,7 @@ def _resources(document: ManifestDocument, prefix: Path, located: _Located) -> I
 def _parse(document: ManifestDocument) -> _Located | None:
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
-        events = yaml.parse(document.text.removeprefix("\ufeff"), loader)
+        events = yaml.parse(_as_yaml(document.text), loader)
         roots = [
             _DocumentBuilder(document, events).build(next(events), 0)
             for event in events
@@ -179,6 +180,14 @@ def _parse(document: ManifestDocument) -> _Located | None:
         reason = "invalid YAML: the document contains a control character, or is not UTF-8"
         raise ConfigError(reason, file=document.file, line=document.line) from None
     return roots[0] if roots else None
+
+
+def _as_yaml(text: str) -> str:
+    """JSON escapes a character such as an emoji as a pair of surrogates, which YAML does not allow."""
+    text = text.removeprefix("\ufeff")
+    if not text.lstrip().startswith(("{", "[")):
+        return text
+    return _SURROGATES.sub(lambda match: json.loads(f'"{match[1]}"') if match[1] else match[0], text)
 
 
 class _DocumentBuilder:

@@ -43,8 +43,8 @@ def cluster_type_in(document: str) -> type[OperatedCluster] | None:
     """Return the type of the cluster that a document starts, even if it is a template or does not parse."""
     for (group, kind), cluster_type in CLUSTER_TYPES.items():
         patterns = (
-            rf"""^"?apiVersion"?:[ \t]*["']?{re.escape(group)}/""",
-            rf"""^"?kind"?:[ \t]*["']?{kind}(?![\w.-])""",
+            rf"""(^apiVersion|"apiVersion"):[ \t]*["']?{re.escape(group)}/""",
+            rf"""(^kind|"kind"):[ \t]*["']?{kind}(?![\w.-])""",
         )
         if group in document and all(re.search(pattern, document, re.MULTILINE) for pattern in patterns):
             return cluster_type
