@@ -119,7 +119,7 @@ def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> Isolate
     _isolate_cluster(cluster)
     _use_new_volumes(cluster, provisioned)
     _resolve_image(cluster, manifest)
-    config_maps = list({copy.original: copy for copy in _config_maps(cluster, manifest)}.values())
+    config_maps = _config_maps(cluster, manifest)
     poolers = [_isolated_pooler(ResourceCopy(pooler)) for pooler in manifest.poolers]
     for copy in (cluster, *poolers):
         _isolate_metadata(copy, ("metadata",))
@@ -237,23 +237,27 @@ def _resolve_image(cluster: ResourceCopy, manifest: UserManifest) -> None:
         )
 
 
-def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> Iterator[ResourceCopy]:
-    """Yield the ConfigMaps that the Cluster names, and remove the references that cannot be kept."""
+def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[ResourceCopy]:
+    """Return the ConfigMaps with the keys that the Cluster names, and remove the references that cannot be kept."""
+    copies: dict[str, ResourceCopy] = {}
     available = {found.name: found for found in manifest.beside_cluster("ConfigMap")}
     scripts = [("spec", "bootstrap", "initdb", f"{script}Refs", "configMapRefs") for script in _SCRIPTS]
     for path in (*scripts, ("spec", "monitoring", "customQueriesConfigMap")):
         for reference in cluster.entries(*path):
-            original = available.get(cluster.get(*reference, "name"))
-            if original is None:
+            name, key = (str(cluster.get(*reference, field)) for field in ("name", "key"))
+            content = available[name].get("data", key) if name in available else None
+            if content is None:
                 cluster.remove(
                     reference, "left out, because the files lack that ConfigMap", decisive=path in scripts
                 )
-            elif _REACHES_OUT.search(str(original.get("data", cluster.get(*reference, "key")))):
+            elif _REACHES_OUT.search(str(content)):
                 cluster.remove(reference, _LEFT_OUT, decisive=path in scripts)
             else:
-                copy = ResourceCopy(original)
-                copy.data["metadata"] = {"name": original.name}
-                yield copy
+                if name not in copies:
+                    copies[name] = ResourceCopy(available[name])
+                    copies[name].data = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+                copies[name].data.setdefault("data", {})[key] = content
+    return list(copies.values())
 
 
 def _isolated_pooler(pooler: ResourceCopy) -> ResourceCopy:

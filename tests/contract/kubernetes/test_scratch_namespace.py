@@ -1,0 +1,76 @@
+"""``assess --kubernetes`` against a real API server without an operator: what it refuses, and what it plans."""
+
+from __future__ import annotations
+
+import pytest
+from kubernetes.api import CONTEXT, resource
+from program import outlast
+
+from kubernetes import programs, volumes
+
+CLUSTER = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata: {name: shop}\nspec:\n  instances: 3\n"
+WIDE = ("node-drain", "node-lost", "kubelet-partition", "operator-down")
+
+
+@pytest.fixture
+def assess(api_server, operator_crds, monkeypatch, tmp_path):
+    api_server.apply(volumes.storage_class())
+    monkeypatch.chdir(tmp_path)
+    for name, value in programs.environment(api_server.admin).items():
+        monkeypatch.setenv(name, value)
+
+    def run(*options, manifest=CLUSTER, context=CONTEXT):
+        (tmp_path / "db.yaml").write_text(manifest)
+        done = outlast("assess", "db.yaml", "--kubernetes", context, *options)
+        assert not api_server.get("/api/v1/namespaces?labelSelector=outlast-scratch")["items"]
+        return done
+
+    return run
+
+
+@pytest.fixture
+def _workers(api_server):
+    names = ("worker-1", "worker-2")
+    api_server.apply(*(resource("v1", "Node", name) for name in names))
+    yield
+    for name in names:
+        api_server.request("DELETE", f"/api/v1/nodes/{name}")
+
+
+@pytest.mark.usefixtures("_workers")
+def test_faults_beyond_the_namespace_are_planned_only_with_permission(assess):
+    plan = assess("--dry-run", "--json").json
+    assert [failure["name"] for failure in plan["failures"] if failure["name"] in WIDE] == []
+    assert sum("--allow faults=" in item["reason"] for item in plan["excluded"]) == len(WIDE)
+    plan = assess("--dry-run", "--json", "--allow", "faults=node_drain,operator_stop").json
+    assert [failure["name"] for failure in plan["failures"] if failure["name"] in WIDE] == [
+        "node-drain",
+        "operator-down",
+    ]
+
+
+def test_the_only_node_is_never_drained_or_cut_off(assess):
+    done = assess("--only", "node-lost", "--allow", "faults=node_partition")
+    assert done.code == 64
+    assert "at least two nodes" in done.err
+
+
+@pytest.mark.parametrize(
+    ("options", "changes", "message"),
+    [
+        ((), {"context": "prod"}, "the context does not exist"),
+        ((), {"context": ""}, "must name a context"),
+        (("--allow", "faults=all"), {}, "--allow faults=node_drain,"),
+        (("--only", "pod-dlete"), {}, "pod-delete"),
+        (("--set", "sync=on"), {}, "cannot be combined with --kubernetes"),
+        ((), {"manifest": CLUSTER.replace("3", "${COUNT}")}, "db.yaml:5"),
+        ((), {"manifest": CLUSTER.replace("3", "{{ .Values.count }}")}, "helm template"),
+        ((), {"manifest": "apiVersion: acid.zalan.do/v1\nkind: postgresql\n"}, "--review-only"),
+        ((), {"manifest": ""}, "there is no Cluster"),
+    ],
+)
+def test_bad_input_is_refused_before_a_namespace_is_made(assess, options, changes, message):
+    done = assess(*options, **changes)
+    assert done.code in (2, 64)
+    assert message in done.err
+    assert "Traceback" not in done.err

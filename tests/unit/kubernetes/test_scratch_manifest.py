@@ -1,0 +1,137 @@
+"""The copy of a manifest keeps what decides a failover, and nothing that leads to production."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import kubernetes
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins.kubernetes._assess.isolation import isolated
+from outlast.plugins.kubernetes._assess.manifest import UserManifest
+
+PRODUCTION = Path(kubernetes.__file__).with_name("manifests") / "production.yaml"
+CLASSES = {"": True, "standard": True, "static": False}
+HEAD = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata: {name: shop}\nspec:\n  instances: 3\n"
+
+
+def manifest_of(text, chosen=None):
+    return UserManifest([Source("db.yaml", text)], chosen)
+
+
+def copy_of(text, classes=CLASSES):
+    copy = isolated(manifest_of(text), classes)
+    return next(found["spec"] for found in copy.resources if found["kind"] == "Cluster"), copy.differences
+
+
+def test_nothing_in_the_copy_names_production():
+    copy = isolated(UserManifest.read([str(PRODUCTION)], None), CLASSES)
+    assert [found["kind"] for found in copy.resources] == ["ConfigMap", "Cluster", "Pooler"]
+    assert "production" not in json.dumps(copy.resources)
+    assert "LoadBalancer" not in json.dumps(copy.resources)
+    assert "enablePodMonitor" not in json.dumps(copy.resources)
+
+
+def test_the_copy_keeps_the_rest():
+    config_map, cluster, pooler = isolated(UserManifest.read([str(PRODUCTION)], None), CLASSES).resources
+    assert config_map["data"] == {"tables.sql": "CREATE TABLE orders (id int);"}
+    assert cluster["metadata"]["annotations"] == {"cnpg.io/skipEmptyWalArchiveCheck": "enabled"}
+    spec = cluster["spec"]
+    assert (spec["instances"], spec["smartShutdownTimeout"]) == (3, 0)
+    assert spec["postgresql"] == {
+        "synchronous": {"method": "any", "number": 1},
+        "parameters": {"max_connections": "50"},
+        "pg_hba": ["host shop reporting all scram-sha-256"],
+    }
+    assert spec["env"] == [{"name": "TZ", "value": "UTC"}]
+    assert spec["bootstrap"]["initdb"]["postInitSQL"] == ["CREATE ROLE reporting"]
+    assert pooler["spec"]["pgbouncer"] == {"poolMode": "transaction"}
+    assert pooler["spec"]["template"]["spec"] == {
+        "containers": [{"name": "pgbouncer", "resources": {"requests": {"cpu": "10m"}}}]
+    }
+
+
+def test_each_removal_is_a_difference_with_its_line_and_without_its_value():
+    lines = PRODUCTION.read_text().splitlines()
+    differences = isolated(UserManifest.read([str(PRODUCTION)], None), CLASSES).differences
+    by_setting = {difference.yours.split()[0]: difference for difference in differences}
+    for setting in ("spec.backup", "spec.externalClusters", "spec.storage.pvcTemplate.volumeName"):
+        assert lines[by_setting[setting].line - 1].strip().startswith(setting.rpartition(".")[2])
+    assert {"kind: Job", "kind: Secret", "kind: Namespace"} <= {
+        difference.yours for difference in differences
+    }
+    assert not any("production" in difference.yours + difference.lab for difference in differences)
+    # Only SQL that is left out can change how commits survive.
+    assert all("postInit" in difference.yours for difference in differences if difference.decisive)
+    assert sum(difference.decisive for difference in differences) == 3
+
+
+def test_a_default_manifest_is_copied_as_it_is():
+    assert copy_of(HEAD + "  storage: {size: 1Gi}\n") == ({"instances": 3, "storage": {"size": "1Gi"}}, ())
+
+
+def test_a_key_of_a_newer_operator_is_left_out_and_rules_out_a_pass():
+    spec, (difference,) = copy_of(HEAD + "  mirror: {to: elsewhere}\n")
+    assert "mirror" not in spec
+    assert (difference.line, difference.decisive) == (6, True)
+
+
+@pytest.mark.parametrize("method", ["recovery", "pg_basebackup"])
+def test_a_restored_or_cloned_cluster_starts_empty_with_its_own_names(method):
+    spec, _ = copy_of(
+        HEAD + f"  bootstrap:\n    {method}: {{source: origin, database: shop, owner: clerk}}\n"
+    )
+    assert spec["bootstrap"] == {"initdb": {"database": "shop", "owner": "clerk"}}
+
+
+@pytest.mark.parametrize(
+    ("stated", "kept"), [("standard", True), ("static", False), ("absent", False), ("''", False)]
+)
+def test_only_a_storage_class_that_creates_volumes_is_kept(stated, kept):
+    spec, _ = copy_of(HEAD + f"  storage: {{size: 1Gi, storageClass: {stated}}}\n")
+    assert ("storageClass" in spec["storage"]) is kept
+
+
+@pytest.mark.parametrize("classes", [{}, {"": False, "static": False}])
+def test_a_copy_that_could_only_bind_existing_volumes_is_refused(classes):
+    with pytest.raises(ConfigError, match="no default storage class that creates them"):
+        copy_of(HEAD + "  storage: {size: 1Gi}\n", classes)
+
+
+def test_an_image_is_taken_from_a_catalog_in_the_files():
+    reference = (
+        "  imageCatalogRef: {apiGroup: postgresql.cnpg.io, kind: ImageCatalog, name: ours, major: 17}\n"
+    )
+    catalog = (
+        "---\napiVersion: postgresql.cnpg.io/v1\nkind: ImageCatalog\nmetadata: {name: ours}\n"
+        "spec: {images: [{major: 16, image: 'pg:16'}, {major: 17, image: 'pg:17'}]}\n"
+    )
+    assert copy_of(HEAD + reference + catalog)[0] == {"instances": 3, "imageName": "pg:17"}
+    with pytest.raises(ConfigError, match="no ImageCatalog ours"):
+        copy_of(HEAD + reference)
+
+
+@pytest.mark.parametrize("replica", ["{enabled: true, source: eu}", "{primary: eu, source: eu}"])
+def test_a_replica_cluster_is_refused(replica):
+    with pytest.raises(ConfigError, match="replica cluster"):
+        copy_of(HEAD + f"  replica: {replica}\n")
+
+
+def test_a_variable_is_refused_only_where_the_copy_would_use_it():
+    copy_of(HEAD + "  backup: {barmanObjectStore: {destinationPath: 's3://${BUCKET}'}}\n")
+    with pytest.raises(ConfigError, match=r"db.yaml:6.*\$\{SIZE\} has not been substituted"):
+        copy_of(HEAD + "  storage: {size: '${SIZE}'}\n")
+
+
+def test_one_of_several_clusters_must_be_chosen():
+    text = HEAD + "---\n" + HEAD.replace("shop", "billing, namespace: finance")
+    with pytest.raises(ConfigError, match="several") as refusal:
+        _ = manifest_of(text).cluster
+    assert refusal.value.hint.endswith("shop, finance/billing")
+    assert manifest_of(text, "billing").cluster.name == manifest_of(text, "finance/billing").cluster.name
+
+
+def test_a_base_and_its_patch_are_refused_instead_of_guessed():
+    with pytest.raises(ConfigError, match="also defined"):
+        _ = manifest_of(HEAD + "---\n" + HEAD).cluster
