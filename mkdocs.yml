@@ -44,6 +44,7 @@ nav:
   - Your running cluster:
       - guides/existing-cluster.md
       - guides/compose.md
+      - guides/cloudnative-pg.md
       - guides/in-place.md
       - guides/kubernetes.md
   - More guides:

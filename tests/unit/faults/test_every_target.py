@@ -42,7 +42,11 @@ ON_ANY_SYSTEM = {
     f"{MEMBERS} client": "net_blackhole net_corrupt net_delay net_duplicate net_jitter net_loss net_partition "
     "net_rate net_reset net_slow_close",
 }
-ELSEWHERE = {"node_drain", "pod_delete", "pod_evict", "command", "host_shutdown", "service_stop"}
+ELSEWHERE = {
+    *("node_drain", "pod_delete", "pod_evict", "pooler_delete", "rolling_update"),
+    *("node_partition", "kubelet_partition", "operator_stop"),
+    *("command", "host_shutdown", "service_stop"),
+}
 """These require Kubernetes or sealed hosts, so every preset refuses them."""
 
 THREE_NODES = {
@@ -113,7 +117,7 @@ def test_the_tables_name_every_fault_and_system() -> None:
     assert {*by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI), *ELSEWHERE} == {
         kind.name for kind in faults()
     }
-    assert set(SYSTEMS) - {"as-written"} <= set(TARGETS)  # that one has no preset
+    assert set(SYSTEMS) - {"as-written", "cloudnative-pg"} <= set(TARGETS)  # those have no preset
 
 
 @pytest.mark.parametrize("preset", TARGETS)

@@ -74,11 +74,10 @@ class RollingUpdate(KubernetesFault):
 
 
 async def _waiting(cluster: KubernetesCluster, injection: Injection) -> list[str]:
-    """Return the nodes whose restart the operator has not begun."""
-    restarted = {
-        node
-        for node, pod in (await cluster.pods()).items()
-        if pod.ready
-        and dig(pod.document, "metadata.annotations", {}).get(_RESTARTED_AT) == injection.details["stamp"]
-    }
-    return [node.name for node in cluster.attached.nodes if node.name not in restarted]
+    """Return the nodes whose restart the operator has not begun. It deletes a pod, or restarts its server in place."""
+    waiting = []
+    for node, pod in (await cluster.pods()).items():
+        stamp = dig(pod.document, "metadata.annotations", {}).get(_RESTARTED_AT)
+        if stamp != injection.details["stamp"] and not pod.terminating:
+            waiting.append(node)
+    return waiting
