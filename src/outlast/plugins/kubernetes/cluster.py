@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Coroutine, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
 from outlast.config.cluster import ClusterSpec
@@ -86,6 +86,7 @@ class KubernetesCluster(AttachedCluster):
         self.stopped_pods: set[str] = set()
         """The UIDs of terminating pods whose servers were seen to refuse connections."""
         self._has_warned = False
+        self._ended_workloads = 0
 
     @cached_property
     def ephemeral(self) -> EphemeralAgents:
@@ -178,26 +179,30 @@ class KubernetesCluster(AttachedCluster):
         )
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
-        """Sample a server until cancelled, and let go of it when its pod is deleted.
+        """Sample a server until cancelled, and reconnect when its pod is deleted and when the workload ends.
 
-        A smart shutdown waits for every session, so the probe's own would prolong the outage that it measures.
+        A smart shutdown waits for every session, so the probe's own would prolong what it measures.
         """
         name = self.attached.node(node).host
 
-        async def wait_until(*, terminating: bool) -> None:
-            while True:  # the watch belongs to another thread's event loop
-                pod = self.link.watch.pods.get(name)
-                if (pod is not None and pod.terminating) == terminating:
-                    return
-                await asyncio.sleep(TICK_S)
+        def occasion() -> tuple[bool, int]:
+            pod = self.link.watch.pods.get(name)
+            return pod is not None and pod.terminating, self._ended_workloads
 
         while True:
-            sampling = asyncio.create_task(super().observe(node, sink))
+            sampling, began = asyncio.create_task(super().observe(node, sink)), occasion()
             try:
-                await wait_until(terminating=False)
-                await wait_until(terminating=True)
+                while occasion() == began:  # noqa: ASYNC110 - the watch belongs to another thread's event loop
+                    await asyncio.sleep(TICK_S)
             finally:
                 await stop_polling(sampling)
+
+    async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+        """Await a run's workload, and then have the probes reconnect."""
+        try:
+            await super().within_limits(recordings, work)
+        finally:
+            self._ended_workloads += 1
 
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:

@@ -26,7 +26,13 @@ _ONSET_S: Final = 5
 """By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
 _AFTERWARDS_S: Final = 15
 """How long the workload goes on after that wait, unless the cluster is healthy sooner."""
+_OPERATOR_TIMEOUTS_S: Final = 20
+"""CloudNativePG asks every instance for its state before each step, and waits 10 s for one that is unreachable."""
 _OPERATOR_DOWN_S: Final = 20
+_PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
+_HUNG: Final = (
+    f"CloudNativePG 1.30 does not replace it, because it keeps its lease; to see that, {_PAUSE_DRILL}"
+)
 _NEEDS_OPERATOR: Final = "CloudNativePG cannot fail over, or replace a pod, while its operator is down"
 
 
@@ -71,7 +77,7 @@ class FailureList:
                 "switchover", "A planned switchover", [move], self.failover_s, leader_changes=1
             )
         kill = step("process_kill", "primary", _ONSET_S, process="postgres")
-        yield self._failure("postgres-kill", "PostgreSQL crashes on the primary", [kill], self.failover_s)
+        yield self._failure("postgres-kill", "PostgreSQL crashes on the primary", [kill], 2 * _AFTERWARDS_S)
         yield self._pod_delete()
         if self.cloudnative and not self._is_supervised:
             yield self._rolling_update()
@@ -91,9 +97,7 @@ class FailureList:
             )
         elif self._is_supervised:
             yield UntestedItem("A rolling update", SUPERVISED)
-        yield UntestedItem(
-            "A primary that hangs", "attach the cluster, and run `outlast drill primary-pause`"
-        )
+        yield UntestedItem("A primary that hangs", _HUNG if self.cloudnative else _PAUSE_DRILL)
         yield UntestedItem(
             "The loss of a zone, of two instances at once, or of the control plane",
             "the list takes away one pod or one node at a time",
@@ -104,6 +108,13 @@ class FailureList:
         yield UntestedItem(
             "Your application's driver and timeouts", "the assessment uses Outlast's own clients"
         )
+
+    @property
+    def detection_s(self) -> float:
+        """How much longer a failover may take if the primary is unreachable instead of stopped."""
+        if self.cloudnative is None:
+            return 0
+        return max(NODE_LOSS_S, self.cloudnative.liveness_s) + _OPERATOR_TIMEOUTS_S
 
     @property
     def _is_supervised(self) -> bool:
@@ -127,30 +138,28 @@ class FailureList:
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _partition(self) -> FailureMode:
-        """The partition outlasts the failover, so that clients can write to both sides."""
-        detection_s = self.cloudnative.liveness_s if self.cloudnative else 0
-        held_s = self.failover_s + 3 + (detection_s if self._shutdown_s else 0)
+        """The workload outlasts the failover, so that clients can write to both sides."""
         title = "The primary's pod is cut off from everything but its clients"
-        cut = step("net_partition", "primary", held_s)
-        failure = self._failure("primary-partition", title, [cut], held_s + _AFTERWARDS_S, pinned=True)
-        return replace(failure, needs_failover=True, extra_outage_s=detection_s + self._shutdown_s)
+        cut = step("net_partition", "primary", "after_failover")
+        longest_s = self.failover_s + self.detection_s + _AFTERWARDS_S
+        failure = self._failure("primary-partition", title, [cut], longest_s, pinned=True)
+        return replace(failure, needs_failover=True, extra_outage_s=self.detection_s + self._shutdown_s)
 
     def _beyond_namespace(self) -> Iterator[FailureMode]:
-        detection_s = NODE_LOSS_S if self.cloudnative else 0
-        longest_s = self.failover_s + _AFTERWARDS_S
+        longest_s = self.failover_s + self.detection_s + _AFTERWARDS_S
         if self.nodes > 1:
             drain = step("node_drain", "primary", "after_failover")
             yield self._failure("node-drain", "The primary's node is drained", [drain], longest_s)
         lost = step("node_partition", "primary", "after_failover", kill=True)
         failure = self._failure("node-lost", "The primary's node is lost", [lost], longest_s)
-        yield replace(failure, needs_failover=True, extra_outage_s=detection_s)
+        yield replace(failure, needs_failover=True, extra_outage_s=self.detection_s)
         # Nothing happens until Kubernetes has marked the node as lost.
         silent = step("kubelet_partition", "primary", NODE_LOSS_S + _ONSET_S)
         title = "The kubelet on the primary's node loses the API server"
         failure = self._failure(
             "kubelet-partition", title, [silent], NODE_LOSS_S + _AFTERWARDS_S, pinned=True
         )
-        yield replace(failure, extra_outage_s=detection_s)
+        yield replace(failure, extra_outage_s=self.detection_s)
         if self.cloudnative:
             yield self._operator_down()
 

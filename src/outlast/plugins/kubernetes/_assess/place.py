@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import UntestedItem
 from outlast.plugins.attached._assess.place import AttachedPlace
 from outlast.plugins.kubernetes._assess.failures import BEYOND_NAMESPACE, FailureList
@@ -49,6 +51,12 @@ class KubernetesPlace(AttachedPlace, ABC):
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         return list(self.failure_list(spec).untested())
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Keep a fault until the failover has ended, even beyond the RTO: only then do lost writes show."""
+        if run.failure.needs_failover:
+            run = replace(run, model_s=run.model_s + self.failure_list(run.spec).detection_s)
+        return await super().run(run)
 
     async def primary_for(self, run: PlacedRun) -> str:
         """Also wait for the operator, and first move the primary off a node that must not be cut off."""

@@ -66,8 +66,8 @@ rules:
   - id: kubelet-lost
     explains: [outage, no-failover]
     cause: >-
-      Kubernetes took the node of {node} for lost, and removed the pod from the Service although its server was
-      healthy; {outcome}.
+      Kubernetes took the node of {node} for lost, and removed its pod from the Service. The operator does not replace a
+      primary that still answers it, until the pod is evicted, by default after five minutes; {outcome}.
     when:
       - {log: fault, node: subject, match: '^kubelet_partition'}
     quote: *promoted

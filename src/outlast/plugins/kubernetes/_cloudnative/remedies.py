@@ -31,6 +31,16 @@ _QUICK_PROBES: Final = Remedy(
     },
     "A primary that does not answer its probes for 10 s is replaced. Applying this restarts every pod.",
 )
+_EVICT_SOONER: Final = {
+    "key": "node.kubernetes.io/unreachable",
+    "operator": "Exists",
+    "effect": "NoExecute",
+    "tolerationSeconds": 15,
+}
+_EARLY_EVICTION: Final = (
+    "A pod is evicted 15 s after its node is marked as lost, instead of five minutes. "
+    "Applying this restarts every pod."
+)
 _MORE_INSTANCES: Final = "Each further instance needs its own pod and volume."
 
 
@@ -75,6 +85,9 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
     spare = settings[keys.INSTANCES] - 1 - settings.required_standbys
     if spare < 1 and "pooler_delete" not in faults:
         yield Remedy({keys.INSTANCES: max(3, settings.required_standbys + 2)}, _MORE_INSTANCES)
+    if "kubelet-lost" in symptom.causes:
+        others = [entry for entry in settings[keys.TOLERATIONS] if entry.get("key") != _EVICT_SOONER["key"]]
+        yield Remedy({keys.TOLERATIONS: [*others, _EVICT_SOONER]}, _EARLY_EVICTION)
     if "smart-shutdown" in symptom.causes:
         yield _NO_SMART_SHUTDOWN
     if symptom.drill.timeline[0].on == "primary" and faults.isdisjoint(
