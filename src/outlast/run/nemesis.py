@@ -258,6 +258,7 @@ class Nemesis(Injections):
             return
         if primary := await new_primary(self._cluster, old, deadline, self._observed):
             self._say(f"{primary} has taken over")
+            await asyncio.sleep(getattr(self._cluster, "_rerouting_s", 0))
 
 
 def _repeats(step: PlannedInjection, earlier: PlannedInjection) -> bool:

@@ -178,6 +178,15 @@ class FailureCase:
             self.objectives, outcome.acked_lost or 0, outcome.lost_window_s
         )
 
+    def _had(self, kind: FindingKind, changed: RunOutcome) -> bool:
+        """Return whether a finding of a changed cluster is not new. A split brain can have masked a longer outage."""
+        if self.first.showing(kind):
+            return True
+        if kind is not FindingKind.SLOW_RECOVERY or not changed.outage_ended:
+            return False
+        masked = (run for run in self.first.showing(FindingKind.TWO_WRITERS) if kind in run.open_kinds)
+        return any((run.outage_s or 0.0) >= (changed.outage_s or 0.0) for run in masked)
+
     def _lost_recovery(self, changed: Experiment) -> str:
         """Return how a change makes this failure wait for an operator, or "". The user may have accepted that."""
         reason = changed.failure.needs_manual_recovery
@@ -328,7 +337,7 @@ class Confirmed:
         for kind, sighting in outcome.found.items():
             if kind is FindingKind.LOST_WRITES and self.case.accepts(outcome) and not self.is_accepted:
                 continue
-            if kind is self.kind or not self.case.first.showing(kind):
+            if kind is self.kind or not self.case._had(kind, outcome):
                 return sighting.summary
         limit_s = self.case.experiment.outage_limit_s + self.case.experiment.allowance_s
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:

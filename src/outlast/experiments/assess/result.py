@@ -341,11 +341,15 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
     """Return whether the whole list has run with the change, and shows nothing that it did not show before."""
     if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0]._selection.is_shortened:
         return False
-    before, after = (
-        {(finding.case.experiment.drill.name, finding.kind) for finding in failing(some)}
-        for some in (listed(cases), list(rounds[-1].cases.values()))
-    )
-    return after <= before and not any(_lost_recovery(listed(cases), rounds[-1]))
+    before = {case.experiment.drill.name: case for case in listed(cases)}
+    for finding in failing(list(rounds[-1].cases.values())):
+        case = before.get(finding.case.experiment.drill.name)
+        was_accepted = case is not None and any(
+            earlier.kind is finding.kind and earlier.is_accepted for earlier in case.findings()
+        )
+        if case is None or was_accepted or not case._had(finding.kind, finding.worst):
+            return False
+    return not any(_lost_recovery(listed(cases), rounds[-1]))
 
 
 def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:

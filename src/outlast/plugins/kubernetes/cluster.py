@@ -58,6 +58,8 @@ class KubernetesCluster(AttachedCluster):
     attached: KubernetesSpec
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
+    _rerouting_s = 0.0
+    """How long a fault with ``heal: after_failover`` stays beyond the promotion, whatever the downtime limit."""
     _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25

@@ -25,7 +25,7 @@ SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
 """With Kubernetes's defaults, the earliest and the latest that the pods of a lost node stop being ready."""
-_PROMOTION_S: Final = 15
+PROMOTION_S: Final = 15
 """From the operator's decision until the Service leads to the new primary, apart from the lease."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
@@ -177,9 +177,9 @@ class CloudNativeCluster(OperatedCluster):
         noticed_s = NODE_LOSS_NOTICED_S[1]
         parts = (
             f"up to {noticed_s} s until Kubernetes gives up the node, {delay.value:g} s of failoverDelay, "
-            f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), and {_PROMOTION_S} s for the promotion"
+            f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), and {PROMOTION_S} s for the promotion"
         )
-        return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s + _PROMOTION_S, parts)
+        return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s + PROMOTION_S, parts)
 
     @property
     def stalled_primary_wait(self) -> StatedNumber:

@@ -26,8 +26,8 @@ _ONSET_S: Final = 5
 """By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
 _AFTERWARDS_S: Final = 15
 """How long the workload goes on after that wait, unless the cluster is healthy sooner."""
-_OPERATOR_TIMEOUTS_S: Final = 20
-"""CloudNativePG asks every instance for its state before each step, and waits 10 s for one that is unreachable."""
+_OPERATOR_TIMEOUTS_S: Final = 30
+"""CloudNativePG asks every instance for its status before each step, and waits for one that is unreachable."""
 _OPERATOR_DOWN_S: Final = 20
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (

@@ -20,6 +20,8 @@ from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKuberne
 from outlast.systems.assessment import FailureMode
 
 NODE_CUTS: Final = ("node_partition", "kubelet_partition")
+_REROUTING_S: Final = 15.0
+"""Within this time after a promotion, the Service leads to the new primary. The outage then has its true length."""
 
 
 class KubernetesPlace(AttachedPlace, ABC):
@@ -38,6 +40,7 @@ class KubernetesPlace(AttachedPlace, ABC):
     def cluster(self) -> KubernetesCluster:
         cluster = super().cluster()
         assert isinstance(cluster, KubernetesCluster)
+        cluster._rerouting_s = _REROUTING_S
         return cluster
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:

@@ -47,7 +47,7 @@ async def scratch_place(
         raise ConfigError("must name a context", key="--kubernetes", hint="see kubectl config get-contexts")
     grants = _grants(allow)
     stated = _checked_settings(manifest)
-    place = _ScratchPlace(manifest, stated, await read_context(context), grants, request)
+    place = _ManifestCopyPlace(manifest, stated, await read_context(context), grants, request)
     try:
         yield place
     finally:
@@ -84,7 +84,7 @@ def _grants(allow: Sequence[str]) -> tuple[str, ...]:
     )
 
 
-class _ScratchPlace(KubernetesPlace):
+class _ManifestCopyPlace(KubernetesPlace):
     """Runs each failure on the copy. A fix is applied to the running copy, as the user would apply it."""
 
     tries_fixes = True

@@ -93,8 +93,8 @@ rules:
     explains: [outage]
     facts: [new-primary]
     cause: >-
-      The operator replaced the isolated {node} only after its liveness probe and then its readiness probe had failed,
-      and its lease had expired; {outcome}.
+      The isolated {node} was replaced only after its liveness probe had failed, its pod had stopped being ready, the
+      operator had waited in vain for its status, and its lease had expired; {outcome}.
     when:
       - *isolated
       - {log: cloudnative-pg, node: other, match: 'INFO: Acquiring primary lease'}

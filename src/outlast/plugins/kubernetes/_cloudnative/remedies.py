@@ -22,14 +22,10 @@ _ISOLATION_CHECK: Final = Remedy(
 _NO_FAILOVER_DELAY: Final = Remedy(
     {keys.FAILOVER_DELAY: 0}, "A brief failure of the primary causes a failover."
 )
-_QUICK_PROBES: Final = Remedy(
-    {
-        keys.LIVENESS_PERIOD: 5,
-        keys.LIVENESS_FAILURES: 3,
-        keys.READINESS_PERIOD: 3,
-        keys.READINESS_FAILURES: 3,
-    },
-    "A primary that does not answer its probes for 10 s is replaced. Applying this restarts every pod.",
+_QUICK_LIVENESS_S: Final = 20
+_QUICK_LIVENESS: Final = Remedy(
+    {keys.LIVENESS_PERIOD: 5, keys.LIVENESS_FAILURES: 3},
+    "A primary that is isolated for 15 s is stopped. Applying this restarts every pod.",
 )
 _EVICT_SOONER: Final = {
     "key": "node.kubernetes.io/unreachable",
@@ -94,6 +90,10 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
         {"pooler_delete", "rolling_update", None}
     ):
         yield _NO_FAILOVER_DELAY
-    if symptom.drill.name == "primary-partition":
+    if "isolated-primary-not-replaced" in symptom.causes:
         yield _ISOLATION_CHECK
-        yield _QUICK_PROBES
+    if "isolated-primary-replaced-late" in symptom.causes:
+        yield _NO_SMART_SHUTDOWN
+        excess_s = (symptom.outage_s or 0.0) - (symptom.rto_s or 0.0)
+        if not settings.smart_shutdown_s and excess_s <= settings.liveness_s - _QUICK_LIVENESS_S:
+            yield _QUICK_LIVENESS
