@@ -62,7 +62,7 @@ def test_the_only_node_is_never_drained_or_cut_off(assess):
         ((), {"context": ""}, "must name a context"),
         (("--allow", "faults=all"), {}, "--allow faults=node_drain,"),
         (("--only", "pod-dlete"), {}, "pod-delete"),
-        (("--set", "sync=on"), {}, "cannot be combined with --kubernetes"),
+        (("--set", "sync=on"), {}, "sync cannot be set with --kubernetes"),
         ((), {"manifest": CLUSTER.replace("3", "${COUNT}")}, "db.yaml:5"),
         ((), {"manifest": CLUSTER.replace("3", "{{ .Values.count }}")}, "helm template"),
         ((), {"manifest": "apiVersion: acid.zalan.do/v1\nkind: postgresql\n"}, "--review-only"),

@@ -41,7 +41,7 @@ _ANYWHERE: Final = (
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume"),
     "--compose": ("compose", "allow_network", "accept_differences", "sets"),
-    "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster"),
+    "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster", "sets"),
 }
 
 

@@ -16,8 +16,8 @@ from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import unscaled
 
 CLUSTERS: Final = "clusters.postgresql.cnpg.io"
-_SELECTOR: Final = "app.kubernetes.io/name=cloudnative-pg"
-"""The release manifests and the Helm chart both set this label."""
+_SELECTOR: Final = "app.kubernetes.io/name=cloudnative-pg,!cnpg.io/cluster"
+"""The release manifests and the Helm chart both set the first label. A database's pods may inherit it."""
 _POLL_S: Final = 2.0
 _HEALTH_TIMEOUT_S: Final = 180.0
 _HEALTHY: Final = "Cluster in healthy state"
@@ -45,7 +45,7 @@ async def find_operator(kubectl: Kubectl) -> OperatorDeployment:
     """Return the only operator. Raises UnavailableError."""
     found = await kubectl.items("deployments", _SELECTOR, "--all-namespaces")
     if len(found) != 1:
-        raise UnavailableError(f"expected one Deployment with the label {_SELECTOR}, found {len(found)}")
+        raise UnavailableError(f"expected one Deployment that matches {_SELECTOR}, found {len(found)}")
     (deployment,) = found
     version = _VERSION.search(dig(deployment, "spec.template.spec.containers")[0]["image"])
     return OperatorDeployment(

@@ -30,6 +30,8 @@ def repair_steps(
 ) -> Iterator[str]:
     """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts."""
     attached, unhealthy = cluster.attached, [node.name for node in view.nodes if not node.healthy]
+    if attached.platform:  # its operator owns the servers, so no command is run beside it
+        return
     if folders := [
         str(path.parent) for node in unhealthy for path in [*cluster.log_files(node).values()][:1]
     ]:

@@ -72,6 +72,14 @@ class UserManifest:
         raise ConfigError(problem, hint=f"choose one with --cluster: {', '.join(names)}")
 
     @property
+    def unique_name(self) -> str:
+        """The Cluster's name, with its namespace if another Cluster has that name too."""
+        namesakes = [
+            found for found in self.resources if (found.kind, found.name) == ("Cluster", self.cluster.name)
+        ]
+        return _full_name(self.cluster) if len(namesakes) > 1 else self.cluster.name
+
+    @property
     def poolers(self) -> list[ManifestResource]:
         """The Cluster's Poolers."""
         poolers = (found for found in self.beside_cluster("Pooler") if found.group == GROUP)

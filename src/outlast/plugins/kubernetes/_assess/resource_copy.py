@@ -81,7 +81,8 @@ class ResourceCopy:
     def refuse_variables(self) -> None:
         """Raise ConfigError for a value that has yet to be substituted."""
         for path, text in _texts(self.data, ()):
-            if found := _VARIABLE.search(text):
+            is_sql = any(str(key).startswith("postInit") for key in path)  # an array looks like a template
+            if not is_sql and (found := _VARIABLE.search(text)):
                 raise ConfigError(
                     f"{found[0][:40]} has not been substituted",
                     file=self.original.file,

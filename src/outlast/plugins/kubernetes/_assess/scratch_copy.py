@@ -8,7 +8,7 @@ import logging
 import secrets
 import shlex
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
@@ -39,13 +39,16 @@ class ScratchCopy:
     """Creates one namespace, and removes it. If Outlast is killed, the janitor does that.
 
     Args:
+        options: Those of ``outlast attach``, including the context.
         grants: What the user has allowed beyond the namespace.
     """
 
-    def __init__(self, context: str, grants: Sequence[str], progress: Callable[[str], None]) -> None:
+    def __init__(
+        self, options: Mapping[str, str], grants: Sequence[str], progress: Callable[[str], None]
+    ) -> None:
         self.name = f"outlast-{secrets.token_hex(3)}"
-        self._kubectl = Kubectl(context, self.name)
-        self._grants, self._progress = grants, progress
+        self._kubectl = Kubectl(options["context"], self.name)
+        self._options, self._grants, self._progress = options, grants, progress
         self._undo: list[janitor.Undo] = []
         self._relay = contextlib.AsyncExitStack()
 
@@ -130,8 +133,8 @@ class ScratchCopy:
 
     async def _attach(self, manifest: UserManifest) -> None:
         """The clients log in as the database's owner, so that the settings of that role and database apply."""
-        name, options = manifest.cluster.name, {"context": self._kubectl.context}
-        options["secret"] = f"{name}-app"
+        name = manifest.cluster.name
+        options = {**self._options, "secret": f"{name}-app"}
         if pooler := manifest.write_pooler:
             options["service"] = pooler.name
         request = PlatformRequest(f"k8s://{self.name}/{name}", self.name, options)

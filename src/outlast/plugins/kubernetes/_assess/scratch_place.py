@@ -28,9 +28,11 @@ from outlast.plugins.kubernetes._assess.manifest import STANDARD_INPUT, UserMani
 from outlast.plugins.kubernetes._assess.place import NODE_CUTS, KubernetesPlace, wide_faults
 from outlast.plugins.kubernetes._assess.scratch_copy import ScratchCopy
 from outlast.plugins.kubernetes._cloudnative.settings import INSTANCES, ClusterSettings, stated_settings
+from outlast.plugins.kubernetes.discovery.source import KUBERNETES, parse_source
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.systems.assessment import FailureMode
 
+_RELAY_IMAGE: Final = "kubernetes.relay_image"
 _SECONDS_MAX: Final = 2**31 - 1
 _APPLY: Final = "Apply the changed Cluster as usual. The operator changes the running instances by itself."
 _RENDERED: Final = (
@@ -46,6 +48,7 @@ async def scratch_place(
     if not context.strip():
         raise ConfigError("must name a context", key="--kubernetes", hint="see kubectl config get-contexts")
     grants = _grants(allow)
+    _attach_options(request)
     stated = _checked_settings(manifest)
     place = _ManifestCopyPlace(manifest, stated, await read_context(context), grants, request)
     try:
@@ -70,6 +73,17 @@ def _checked_settings(manifest: UserManifest) -> dict[str, Any]:
                 hint="pass the manifest as it is applied, with every variable substituted",
             )
     return stated
+
+
+def _attach_options(request: PlaceRequest) -> dict[str, str]:
+    """Return what ``--set`` says about attaching the copy. Raises ConfigError."""
+    options = {}
+    for setting in request.settings:
+        key, _, value = setting.partition("=")
+        if key != _RELAY_IMAGE:
+            raise ConfigError(f"{key} cannot be set with --kubernetes; edit your manifest", key="--set")
+        options["relay-image"] = value
+    return dict(parse_source(f"{KUBERNETES}copy/copy", options).options)
 
 
 def _grants(allow: Sequence[str]) -> tuple[str, ...]:
@@ -123,7 +137,7 @@ class _ManifestCopyPlace(KubernetesPlace):
             for name in facts.leftovers
         ]
         files = tuple(source.file for source in manifest.sources)
-        self._copy = ScratchCopy(facts.context, grants, request.progress)
+        self._copy = self._new_copy()
         self._applied: Mapping[str, object] | None = None
         """The fix that the copy has, or None if it has to be replaced."""
         super().__init__(
@@ -181,11 +195,15 @@ class _ManifestCopyPlace(KubernetesPlace):
     async def remove(self) -> None:
         await self._copy.remove()
 
+    def _new_copy(self) -> ScratchCopy:
+        options = {"context": self._facts.context, **_attach_options(self.request)}
+        return ScratchCopy(options, self._grants, self.request.progress)
+
     async def _change_to(self, fix: Mapping[str, object]) -> None:
         # Undoing a fix could leave its traces, such as a further instance.
         if self._applied is None or not self._applied.keys() <= fix.keys():
             await self._copy.remove()
-            self._copy = ScratchCopy(self._facts.context, self._grants, self.request.progress)
+            self._copy = self._new_copy()
             self.lab, self._applied = self._copy.name, None
             self.request.progress(f"starting a fresh copy in the namespace {self.lab}")
             await self._copy.create(self._manifest)
@@ -201,7 +219,7 @@ class _ManifestCopyPlace(KubernetesPlace):
     def _findings(self, manifest: UserManifest) -> Mapping[ReviewItem, Mapping[KeyPath, Any]]:
         request = self.request
         return review_manifest(
-            manifest.sources, manifest.cluster.name, rto_s=request.rto_s, ignore=request.ignore
+            manifest.sources, manifest.unique_name, rto_s=request.rto_s, ignore=request.ignore
         )
 
     def _fixed(self, fix: Mapping[str, object]) -> UserManifest:
