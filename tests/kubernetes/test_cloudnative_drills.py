@@ -45,8 +45,8 @@ def shop(
     assert traces.objects(_deployed) + traces.in_pods(_deployed) + traces.in_database(_deployed) == []
 
 
-def attach(shop: CloudNativeDatabase) -> None:
-    """Allow everything, including the loss of the primary's node and a drain beside the session's Patroni."""
+def attach(shop: CloudNativeDatabase) -> str:
+    """Allow everything, even a drain beside the session's Patroni, and return the command's output."""
     found = outlast("attach", shop.url)
     assert found.code == 0, found
     yaml, file, primary = YAML(), Path("shop.yaml"), str(shop.primary())
@@ -56,6 +56,7 @@ def attach(shop: CloudNativeDatabase) -> None:
     add_power_switch(file, shop.cluster, primary, shop.node_of(primary))
     allowed = outlast("attach", str(file), *EVERYTHING)
     assert allowed.code == 0, allowed
+    return allowed.out
 
 
 def sound_drill(name: str, *options: str) -> dict[str, Any]:
@@ -108,7 +109,7 @@ def test_the_operators_budget_lets_only_a_standby_be_evicted(shop: CloudNativeDa
 def test_a_standby_takes_over(shop: CloudNativeDatabase, name: str) -> None:
     shop.deploy(smartShutdownTimeout=0, postgresql={"synchronous": {"method": "any", "number": 1}})
     wait(lambda: shop.sql("SHOW synchronous_standby_names"), "synchronous replication")
-    attach(shop)
+    assert "sync: quorum, 1 synchronous standby, strict," in attach(shop)
     primary = shop.primary()
     assert sound_drill(name)["acked_lost"] == 0
     assert shop.primary() != primary

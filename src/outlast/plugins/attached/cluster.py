@@ -155,9 +155,8 @@ class AttachedServers(FeaturedServers):
         Args:
             seen: Fresh probe results, to avoid probing the servers again.
         """
-        attachment = self.attached.attachment
         ours = [server for server in seen or await self.look() if self._is_ours(server)]
-        self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.reached().access))
+        self.sync = sync = await read_sync(ours, self._sync_manager())
         self.attached = replace(self.attached, sync=sync.mode)
         if sync.mode != UNKNOWN:
             self.spec = replace(
@@ -166,6 +165,11 @@ class AttachedServers(FeaturedServers):
                 sync_standbys=min(sync.standbys or 1, SYNC_STANDBYS_MAX),
                 sync_strict=sync.strict if sync.mode == "quorum" else None,
             )
+
+    def _sync_manager(self) -> object:
+        """Return the client that may know the synchronous replication policy, or None."""
+        attachment = self.attached.attachment
+        return attachment and attachment.manager(self.reached().access)
 
     async def view(self) -> ClusterView:
         """Return the cluster's current state. A server from a different cluster counts as unreachable."""

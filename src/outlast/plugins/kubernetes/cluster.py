@@ -61,6 +61,7 @@ class KubernetesCluster(AttachedCluster):
     _rerouting_s = 0.0
     """How long a fault with ``heal: after_failover`` stays beyond the promotion, whatever the downtime limit."""
     _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
+    _primary_manager = on_demand(".switchover:primary_manager")
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
     """Through the relay, more frequent probes of the servers would cost as much CPU time as the workload."""
@@ -338,6 +339,10 @@ class KubernetesCluster(AttachedCluster):
                 **({"passfile": self._passfile.path} if self._passfile else {}),
             },
         )
+
+    def _sync_manager(self) -> object:
+        """Ask the operator's resource if no manager has an API."""
+        return super()._sync_manager() or self._primary_manager(self)
 
     def _not_running(self, name: str) -> str:
         """Return why a pod has no address to connect to, or "" if it has one."""
