@@ -90,4 +90,5 @@ nav:
       - CONTRIBUTING.md
       - contributing/architecture.md
       - contributing/design-notes.md
+      - contributing/kubernetes-tests.md
       - contributing/plugins.md

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from kubernetes.cluster import Cluster
 from kubernetes.database import EDITOR, Database
+from skips import cannot
 
 from kubernetes import cloudnative, host, lifetime, programs
 
@@ -41,8 +42,7 @@ def kubernetes_cluster() -> Iterator[Cluster]:
 @pytest.fixture(scope="session")
 def cloudnative_cluster(request: pytest.FixtureRequest) -> Cluster:
     """The session's cluster with the provided CloudNativePG. Without one, the test is skipped before any start."""
-    if lack := cloudnative.lack():
-        pytest.skip(lack)
+    cannot(cloudnative.lack())
     cluster = request.getfixturevalue("kubernetes_cluster")
     cloudnative.install(cluster)
     return cluster

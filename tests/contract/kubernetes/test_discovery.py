@@ -139,7 +139,7 @@ async def test_cloudnative_pg_is_found_by_its_labels_and_then_by_its_resource(ob
 
 @pytest.mark.parametrize(
     ("state", "present", "absent"),
-    [("failover", ["orders-2", "orders-3"], "orders-1")],
+    [("failover", ["orders-2", "orders-3"], "orders-1"), ("joining", ["orders-1", "orders-2"], "orders-3")],
 )
 async def test_an_instance_of_cloudnative_pg_without_a_pod_is_named_in_a_warning(
     objects: Objects, caplog: pytest.LogCaptureFixture, state: str, present: list[str], absent: str
