@@ -20,7 +20,7 @@ BEYOND_NAMESPACE: Final = ("node_drain", "node_partition", "kubelet_partition", 
 
 _CLIENTS: Final = 2
 _RECOVERY_S: Final = 180.0
-_POD_RESTART_S: Final = 45
+_POD_RESTART_S: Final = 120
 """A generous time for an operator to replace one pod."""
 _ONSET_S: Final = 5
 """By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
@@ -130,11 +130,9 @@ class FailureList:
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _rolling_update(self) -> FailureMode:
-        longest_s = self.nodes * _POD_RESTART_S
+        longest_s = self.nodes * _POD_RESTART_S + self._shutdown_s + self.failover_s
         title = "The operator restarts every instance in turn, as for an update"
-        failure = self._failure(
-            "rolling-update", title, [step("rolling_update", "primary", _ONSET_S)], longest_s
-        )
+        failure = self._failure("rolling-update", title, [step("rolling_update", "primary", 0)], longest_s)
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _partition(self) -> FailureMode:

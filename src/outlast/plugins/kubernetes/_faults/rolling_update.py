@@ -48,23 +48,20 @@ class RollingUpdate(KubernetesFault):
         return Injection(self.name, targets, params, {"stamp": stamp, "mechanisms": steps})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Annotate the resource, and wait until only the restart of the primary may still be going on."""
+        """Annotate the resource, and wait until the operator has finished."""
         attached, stamp = in_kubernetes(cluster), injection.details["stamp"]
-        change = {"metadata": {"annotations": {_RESTARTED_AT: stamp}}}
-        resource = await attached.kubectl.patch(CLUSTERS, attached.section.resource, change)
-        keeps_primary = dig(resource, "spec.primaryUpdateMethod") != "switchover"
+        kubectl, name = attached.kubectl, attached.section.resource
+        await kubectl.patch(CLUSTERS, name, {"metadata": {"annotations": {_RESTARTED_AT: stamp}}})
         healthy_polls = 0
-        while healthy_polls < 2:  # the primary gets its annotation just before the phase changes
+        while healthy_polls < 2:  # the primary can get its annotation just before the phase changes
             await asyncio.sleep(2 * POLL_S)
-            if await _waiting(attached, injection):
-                continue
-            if keeps_primary and await attached.primary() is None:
-                return  # its shutdown can take minutes, and is the outage that the run measures
-            resource = await attached.kubectl.get(CLUSTERS, attached.section.resource)
-            healthy_polls = 0 if unhealthy_reason(resource) else healthy_polls + 1
+            is_busy = await _waiting(attached, injection) or unhealthy_reason(
+                await kubectl.get(CLUSTERS, name)
+            )
+            healthy_polls = 0 if is_busy else healthy_polls + 1
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Verify that the operator has begun to restart every instance."""
+        """Verify that the operator has restarted every instance."""
         if waiting := await _waiting(in_kubernetes(cluster), injection):
             return Effect(False, f"the operator has not restarted {', '.join(waiting)}")
         return Effect(True, "the operator has restarted every instance")
@@ -74,10 +71,10 @@ class RollingUpdate(KubernetesFault):
 
 
 async def _waiting(cluster: KubernetesCluster, injection: Injection) -> list[str]:
-    """Return the nodes whose restart the operator has not begun. It deletes a pod, or restarts its server in place."""
-    waiting = []
-    for node, pod in (await cluster.pods()).items():
-        stamp = dig(pod.document, "metadata.annotations", {}).get(_RESTARTED_AT)
-        if stamp != injection.details["stamp"] and not pod.terminating:
-            waiting.append(node)
-    return waiting
+    """Return the nodes that the operator has not restarted yet."""
+    restarted = {
+        node
+        for node, pod in (await cluster.pods()).items()
+        if dig(pod.document, "metadata.annotations", {}).get(_RESTARTED_AT) == injection.details["stamp"]
+    }
+    return [node.name for node in cluster.attached.nodes if node.name not in restarted]
