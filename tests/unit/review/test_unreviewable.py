@@ -190,6 +190,14 @@ CASES = {
     "puppet": ({"manifests/init.pp": "class patroni {}\n", "templates/a.erb": TEMPLATE}, "puppet", ANY_HOST),
     "salt": ({"db/init.sls": "patroni:\n  pkg.installed\n"}, "salt", ANY_HOST),
     "terraform": ({"main.tf": "# nodes\n", "node.tftpl": TEMPLATE}, "terraform", ANY_HOST),
+    "terraform for an operator": (
+        {
+            "main.tf": "locals {\n  db = <<EOT\n  apiVersion: postgresql.cnpg.io/v1\n  kind: Cluster\n  spec:\n"
+            "    postgresql:\n      parameters: {}\n    bootstrap:\n      initdb: {}\n  EOT\n}\n"
+        },
+        "terraform",
+        "kubectl get clusters.postgresql.cnpg.io,poolers,scheduledbackups -A -o yaml" + REVIEW,
+    ),
     "nix": ({"db.nix": "{ services.patroni.enable = true; }\n"}, "nix", ANY_HOST),
     "jinja": ({"patroni.yml.j2": TEMPLATE}, "template", ANY_HOST),
     "envsubst": (

@@ -165,8 +165,8 @@ def _refusal(sources: Sequence[str], found: Sequence[Unreviewable]) -> ConfigErr
     first = found[0]
     is_elsewhere = first.file is not None and first.file != Path(sources[0])
     return ConfigError(
-        f"expected the files of Patroni, repmgr or Pgpool-II, but found {first.summary}"
-        + (f" ({first.file})" if is_elsewhere else ""),
+        "expected the files of Patroni, repmgr or Pgpool-II, or the manifests of a PostgreSQL operator, "
+        f"but found {first.summary}" + (f" ({first.file})" if is_elsewhere else ""),
         file=sources[0],
         hint=_steps(found) if first.is_deployment else f"{_PASS_THEM}; or, {_steps(found)}",
     )

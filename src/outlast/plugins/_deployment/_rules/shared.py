@@ -129,3 +129,38 @@ SLOTS_UNLIMITED: Final = ReviewRule(
     ),
     is_trade_off=True,
 )
+
+COMMIT_SKIPS_STANDBY: Final = ReviewRule(
+    name="commit-skips-standby",
+    title="Commits do not wait for the synchronous standby",
+    severity="error",
+    summary="synchronous_commit is {value}, although replication is set to be synchronous",
+    consequence="Commits do not wait for a standby, so a failover can lose them.",
+    correction="Set synchronous_commit to on.",
+    cost="Each commit takes a round trip to a standby, and can block while none is available. With two nodes, "
+    "losing either can then stop writes.",
+    source="PostgreSQL manual, synchronous_commit",
+    example=RuleExample(
+        cluster="repmgr",
+        files="postgresql.conf",
+        bad="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = local",
+        good="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = on",
+    ),
+)
+
+PATRONI_TIMING: Final = ReviewRule(
+    name="patroni-timing",
+    title="ttl, loop_wait and retry_timeout do not fit together",
+    severity="warning",
+    summary="Patroni does not accept ttl {ttl} with loop_wait {loop_wait} and retry_timeout {retry_timeout}",
+    consequence="{effect}",
+    correction="Keep loop_wait + 2 × retry_timeout within ttl, with ttl at least 20 and retry_timeout at least 3.",
+    source="Patroni's config.py, _validate_and_adjust_timeouts, since 3.2",
+    example=RuleExample(
+        cluster="patroni",
+        files="db*.yml",
+        bad="    ttl: 20\n    loop_wait: 10",
+        good="    ttl: 30\n    loop_wait: 10",
+        replaces="    ttl: 30",
+    ),
+)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
+from pathlib import PurePath
 from typing import ClassVar, Final
 
 from pydantic import JsonValue
@@ -31,7 +32,12 @@ _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
 """An endpoint in the cluster's own namespace."""
 _AFFINITY: Final = ("spec", "affinity")
-_CLUSTER_NAME: Final = ("spec", "cluster", "name")
+CLUSTER_NAME: Final = ("spec", "cluster", "name")
+_ANNOTATIONS: Final = ("metadata", "annotations")
+_SKIP_ARCHIVING: Final = (*_ANNOTATIONS, "cnpg.io/skipWalArchiving")
+_STORE_NAME: Final = ("parameters", "barmanObjectName")
+_SERVER_NAME: Final = ("parameters", "serverName")
+_OWN_NAME: Final = ("metadata", "name")
 
 
 class CloudNativeCluster(OperatedCluster):
@@ -85,7 +91,7 @@ class CloudNativeCluster(OperatedCluster):
         return [
             values
             for values in self.beside(kind)
-            if values.resource.get(*_CLUSTER_NAME) == name
+            if values.resource.get(*CLUSTER_NAME) == name
             and not any(
                 other.closeness(values) > self.closeness(values) and values in other.beside(kind)
                 for other in namesakes
@@ -182,6 +188,12 @@ class CloudNativeCluster(OperatedCluster):
         return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s + PROMOTION_S, parts)
 
     @property
+    def disabled_failover(self) -> FileSetting | None:
+        """The operator's reconciliation is what promotes a standby."""
+        loop = self.values.at(*_ANNOTATIONS, "cnpg.io/reconciliationLoop")
+        return loop if loop.text == "disabled" else None
+
+    @property
     def stalled_primary_wait(self) -> StatedNumber:
         """The fast shutdown of a switchover or a failover, which includes archiving."""
         return self._number("spec", "switchoverDelay", default=3600)
@@ -233,25 +245,65 @@ class CloudNativeCluster(OperatedCluster):
         return None if is_configured else values.place("spec", "backup")
 
     @property
-    def unscheduled_archive(self) -> FileSetting | None:
-        """A ScheduledBackup that may be its own counts."""
-        may_be_elsewhere = self.is_alone or self.values.is_left_out or "ScheduledBackup" in self.unread_text
-        if self.scheduled_backups or may_be_elsewhere:
+    def disabled_archiving(self) -> FileSetting | None:
+        """Snapshots need no archive."""
+        if not self._archive_section:
             return None
-        plugin = self._barman_plugin
-        if not plugin and not self.values.has(*OBJECT_STORE):
-            return None
-        backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
-        if any(map(self._may_name_it, backups)):
-            return None
-        return self.values.place(*plugin or OBJECT_STORE)
+        skip = self.values.at(*_SKIP_ARCHIVING)
+        return skip if skip.text == "enabled" else None
 
-    def _may_name_it(self, backup: ResourceValues) -> bool:
-        """An overlay may also move it to this cluster's namespace."""
+    @property
+    def unscheduled_archive(self) -> FileSetting | None:
+        """A ScheduledBackup that may be its own counts. One with a wrong name shows that they are in these files."""
+        if self.scheduled_backups or self.values.is_left_out or "ScheduledBackup" in self.unread_text:
+            return None
+        if self.is_alone and not self.stray_backup:
+            return None
+        if not self._archive_section or self.disabled_archiving or self._possible_backups():
+            return None
+        return self.values.place(*self._archive_section)
+
+    @property
+    def suspended_backup(self) -> FileSetting | None:
+        """The setting that suspends its first ScheduledBackup, if all that may be its own are suspended."""
+        if not self.scheduled_backups or "ScheduledBackup" in self.unread_text:
+            return None
+        backups = [*self.scheduled_backups, *self._possible_backups()]
+        if not all(backup.switch("spec", "suspend", default=False) for backup in backups):
+            return None
+        return backups[0].at("spec", "suspend")
+
+    @property
+    def stray_backup(self) -> ResourceValues | None:
+        """A ScheduledBackup in its directory that names none of the clusters in the files."""
+        names = {cluster.values.resource.name for cluster in (self, *self.others)}
+        for backup in self._in_own_directory("ScheduledBackup"):
+            if backup.place(*CLUSTER_NAME) and not any(backup.may_be(name, *CLUSTER_NAME) for name in names):
+                return backup
+        return None
+
+    @property
+    def missing_store(self) -> FileSetting | None:
+        """The name of its ObjectStore, if there are some in its directory, but the files have none of that name."""
+        if not self._in_own_directory("ObjectStore") or "kind: ObjectStore" in self.unread_text:
+            return None
+        if not (plugin := self._barman_plugin) or not (name := self.values.at(*plugin, *_STORE_NAME)):
+            return None
+        stores = [values for values in self.resources if values.resource.kind == "ObjectStore"]
+        return None if any(store.may_be(name.text, *_OWN_NAME) for store in stores) else name
+
+    def _in_own_directory(self, kind: str) -> list[ResourceValues]:
+        directory = PurePath(self.values.resource.file).parent
+        return [values for values in self.beside(kind) if PurePath(values.resource.file).parent == directory]
+
+    def _possible_backups(self) -> list[ResourceValues]:
+        """An overlay may also move one to this cluster's namespace."""
+        backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
         try:
-            return backup.at(*_CLUSTER_NAME).text == self.values.at("metadata", "name").text
+            name = self.values.at(*_OWN_NAME).text
         except UnknownValueError:
-            return True
+            return backups
+        return [backup for backup in backups if backup.may_be(name, *CLUSTER_NAME)]
 
     @property
     def _barman_plugin(self) -> Path:
@@ -259,27 +311,74 @@ class CloudNativeCluster(OperatedCluster):
             (path for path in self.plugins if self.values.at(*path, "name").text == _BARMAN_PLUGIN), ()
         )
 
+    @property
+    def _archive_section(self) -> Path:
+        return self._barman_plugin or (OBJECT_STORE if self.values.has(*OBJECT_STORE) else ())
+
+    @property
+    def restored_archive(self) -> FileSetting | None:
+        """Its serverName, if it restores from the archive to which it writes, and the operator checks that."""
+        values = self.values
+        if not self._archive_section or not (source := self._recovery_source):
+            return None
+        at = self._shared_with(source)
+        if at is None or self.disabled_archiving:
+            return None
+        return None if values.at(*_ANNOTATIONS, "cnpg.io/skipEmptyWalArchiveCheck").text == "enabled" else at
+
+    @property
+    def _recovery_source(self) -> Path:
+        name = self.values.at("spec", "bootstrap", "recovery", "source").text
+        sources = self.values.entries("spec", "externalClusters") if name else []
+        return next((path for path in sources if self.values.at(*path, "name").text == name), ())
+
+    def _shared_with(self, source: Path) -> FileSetting | None:
+        """The plugin's serverName defaults to this cluster's name, and the built-in one to that of the source."""
+        values, plugin, section = self.values, (*source, "plugin"), (*source, "barmanObjectStore")
+        theirs = None
+        if values.has(*section):
+            theirs = self._archive(values, section, (*section, "serverName"), (*source, "name"))
+        elif values.at(*plugin, "name").text == _BARMAN_PLUGIN:
+            own = self._barman_plugin
+            if own and values.at(*own, *_STORE_NAME).text == values.at(*plugin, *_STORE_NAME).text:
+                names = {
+                    (values.at(*path, *_SERVER_NAME) or values.at(*_OWN_NAME)).text for path in (own, plugin)
+                }
+                return values.at(*own, *_SERVER_NAME) if len(names) == 1 else None
+            theirs = self._plugin_archive(plugin)
+        for archive in self.archives:
+            if theirs and archive.place == theirs.place:
+                archive.require_known()
+                theirs.require_known()
+                return archive.at
+        return None
+
     def _archives(self) -> Iterator[WalArchive]:
         """Barman writes below the destination, in a directory named after the server."""
+        if self.values.place(*_SKIP_ARCHIVING).text == "enabled":
+            return
         if self.values.has(*OBJECT_STORE):
             yield self._archive(self.values, OBJECT_STORE, (*OBJECT_STORE, "serverName"))
-        if plugin := self._barman_plugin:
-            name = self.values.at(*plugin, "parameters", "barmanObjectName").text
-            stores = [store for store in self.beside("ObjectStore") if store.resource.name == name]
-            if store := self.closest(stores):
-                yield self._archive(store, ("spec", "configuration"), (*plugin, "parameters", "serverName"))
+        if (plugin := self._barman_plugin) and (archive := self._plugin_archive(plugin)):
+            yield archive
 
-    def _archive(self, store: ResourceValues, section: Path, name_path: Path) -> WalArchive:
+    def _plugin_archive(self, plugin: Path) -> WalArchive | None:
+        name = self.values.at(*plugin, *_STORE_NAME).text
+        store = self.closest([store for store in self.beside("ObjectStore") if store.resource.name == name])
+        return self._archive(store, ("spec", "configuration"), (*plugin, *_SERVER_NAME)) if store else None
+
+    def _archive(
+        self, store: ResourceValues, section: Path, name_path: Path, default_path: Path = _OWN_NAME
+    ) -> WalArchive:
         values = self.values
-        server_path = name_path if values.place(*name_path) else ("metadata", "name")
         parts = [
             (store, (*section, "destinationPath")),
             (store, (*section, "endpointURL")),
-            (values, server_path),
-            (values, name_path),
+            (values, name_path if values.place(*name_path) else default_path),
         ]
-        destination, endpoint, server, _ = (own.place(*path).text.rstrip("/") for own, path in parts)
+        destination, endpoint, server = (own.place(*path).text.rstrip("/") for own, path in parts)
         place = [f"{destination}/{server}", endpoint]
         if _LOCAL_SERVICE.fullmatch(endpoint):
             place.append(values.resource.namespace or values.resource.file)
+        parts += [(values, name_path), (values, _SKIP_ARCHIVING)]
         return WalArchive(values.place(*name_path), tuple(place), parts)

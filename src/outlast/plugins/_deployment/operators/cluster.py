@@ -191,6 +191,21 @@ class OperatedCluster(ABC):
     def unscheduled_archive(self) -> FileSetting | None:
         """The setting of its WAL archive, if nothing schedules base backups."""
 
+    @property
+    def disabled_archiving(self) -> FileSetting | None:
+        """The setting that turns archiving off, if an archive is configured nevertheless."""
+        return None
+
+    @property
+    def disabled_failover(self) -> FileSetting | None:
+        """The setting that turns automatic failover off, if any."""
+        return None
+
+    @property
+    def low_instance_limit(self) -> FileSetting | None:
+        """The setting of the operator that allows fewer than three servers, if any."""
+        return None
+
     @abstractmethod
     def _archives(self) -> Iterator[WalArchive]:
         """Yield each archive that another cluster could write to as well."""

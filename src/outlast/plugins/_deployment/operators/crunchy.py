@@ -84,6 +84,12 @@ class CrunchyCluster(PatroniOperatedCluster):
         return self.dynamic("failsafe_mode")
 
     @property
+    def disabled_failover(self) -> FileSetting | None:
+        """Patroni's maintenance mode. With ``spec.paused``, only the operator stops."""
+        pause = self.dynamic("pause")
+        return pause if parse_bool(pause.value) else None
+
+    @property
     def spread(self) -> PodSpread:
         """By default, the operator prefers different nodes and zones. The set with the weakest rules counts."""
         values = self.values
@@ -157,8 +163,11 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """``spec.backups``."""
-        return None if self._repositories() else self.values.place("spec", "backups")
+        """``spec.backups``, or Percona's switch in it."""
+        if self._repositories():
+            return None
+        enabled = self.values.at("spec", "backups", "enabled")
+        return enabled if enabled.value is False else self.values.place("spec", "backups")
 
     @property
     def unscheduled_archive(self) -> FileSetting | None:

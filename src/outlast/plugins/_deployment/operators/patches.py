@@ -60,6 +60,14 @@ def patches_of(section: Mapping[str, Any], read: TextReader) -> Iterator[Overlay
         yield OverlayPatch({}, (("metadata", "name"),))
     if section.get("namespace") or section.get("targetNamespace"):
         yield OverlayPatch({}, (("metadata", "namespace"),))
+    yield _annotating(section.get("commonAnnotations"))
+    if isinstance(common := section.get("commonMetadata"), dict):
+        yield _annotating(common.get("annotations"))
+
+
+def _annotating(annotations: Any) -> OverlayPatch:
+    keys = annotations if isinstance(annotations, dict) else ()
+    return OverlayPatch({}, tuple(("metadata", "annotations", key) for key in keys))
 
 
 def patch_files(section: Mapping[str, Any]) -> Iterator[str]:
@@ -153,7 +161,7 @@ def _field_path(field: str) -> KeyPath:
 
 
 def _transformers(documents: list[Any] | None, read: TextReader) -> Iterator[OverlayPatch]:
-    """Of the built-in transformers, only those for labels, annotations and images are known to be harmless."""
+    """Of the built-in transformers, only those for labels and images are known to be harmless."""
     for document in [None] if documents is None else filter(None, documents):
         kind = str(document.get("kind")) if isinstance(document, dict) else ""
         if kind in ("PatchTransformer", "PatchJson6902Transformer") and document and "jsonOp" not in document:
@@ -162,5 +170,7 @@ def _transformers(documents: list[Any] | None, read: TextReader) -> Iterator[Ove
             yield from patches_of(document, read)
         elif kind == "NamespaceTransformer":
             yield OverlayPatch({}, (("metadata", "namespace"),))
-        elif kind not in ("LabelTransformer", "AnnotationsTransformer", "ImageTagTransformer"):
+        elif kind == "AnnotationsTransformer" and document:
+            yield _annotating(document.get("annotations"))
+        elif kind not in ("LabelTransformer", "ImageTagTransformer"):
             yield OverlayPatch({}, EVERYTHING)

@@ -120,6 +120,27 @@ class ResourceValues:
             except UnknownValueError:
                 continue
 
+    def unknown_below(self, *path: str | int) -> Iterator[UnknownValueError]:
+        """Yield the settings of a section that are not known, including those that only a patch adds."""
+        section = self.resource.get(*path)
+        patched = [change.path for change in self.changes if change.path[: len(path)] == path]
+        keys = [
+            *(section if isinstance(section, dict) else ()),
+            *(changed[len(path)] for changed in patched if changed != path),
+        ]
+        for key in dict.fromkeys(keys):
+            try:
+                self.at(*path, key)
+            except UnknownValueError as unknown:
+                yield unknown
+
+    def may_be(self, text: str, *path: str | int) -> bool:
+        """Return whether a setting has a value, or is not known."""
+        try:
+            return self.at(*path).text == text
+        except UnknownValueError:
+            return True
+
     def integer(self, *path: str | int, default: int) -> int:
         """Return a number. Raises WrongTypeError."""
         setting = self.at(*path)

@@ -10,6 +10,7 @@ from typing import ClassVar, Final
 from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
+from outlast.plugins._deployment.formats.conf_units import as_boolean
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.operators.cluster import StatedNumber, WalArchive
 from outlast.plugins._deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
@@ -17,11 +18,13 @@ from outlast.plugins._deployment.operators.placement import NODE_KEY, PodSpread
 from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownCause, UnknownValueError
 
 _NO_CONFIGURATION: Final = UnknownCause("the files do not have exactly one configuration of the operator")
+_BUCKET_OPTIONS: Final = ("wal_s3_bucket", "wal_gs_bucket", "wal_az_storage_account")
 _BACKUP_OPTIONS: Final = (
-    *(("aws_or_gcp", key) for key in ("wal_s3_bucket", "wal_gs_bucket", "wal_az_storage_account")),
+    *(("aws_or_gcp", key) for key in _BUCKET_OPTIONS),
     *(("kubernetes", key) for key in ("pod_environment_configmap", "pod_environment_secret")),
 )
 _BACKUP_VARIABLE: Final = re.compile(r"WAL[EG]?_|USE_WAL|BACKUP_")
+_BUCKET_VARIABLE: Final = re.compile(r"WAL[EG]?_(S3|GS|AZ|SWIFT|SSH)_(BUCKET|PREFIX)")
 _ARCHIVE_VARIABLE: Final = re.compile(r"WAL[EG]_(S3|GS|AZ)_PREFIX")
 
 
@@ -81,6 +84,14 @@ class ZalandoCluster(PatroniOperatedCluster):
         if stated.value < least.number(-1):
             return StatedNumber(least, least.number(-1))
         return StatedNumber(most, most.number(-1)) if 0 <= most.number(-1) < stated.value else stated
+
+    @property
+    def low_instance_limit(self) -> FileSetting | None:
+        """``max_instances``, if it is known."""
+        if not self.related:
+            return None
+        most = self.option("", "max_instances")
+        return most if 0 <= most.number(-1) < 3 else None
 
     @property
     def is_replica(self) -> bool:
@@ -164,6 +175,17 @@ class ZalandoCluster(PatroniOperatedCluster):
     @property
     def unscheduled_archive(self) -> None:
         """Spilo takes a base backup every day."""
+
+    @property
+    def disabled_archiving(self) -> FileSetting | None:
+        """The manifest's archive_mode overrides Spilo's."""
+        mode = self.parameter("archive_mode")
+        if as_boolean(mode.value) is not False:
+            return None
+        has_bucket = any(map(_BUCKET_VARIABLE.fullmatch, self._variables())) or any(
+            self.option("aws_or_gcp", key).text for key in _BUCKET_OPTIONS
+        )
+        return mode if has_bucket else None
 
     def _archives(self) -> Iterator[WalArchive]:
         """Without a whole prefix, the path has the cluster's name and its UID."""

@@ -16,6 +16,7 @@ from outlast.plugins._deployment.review.rule import Problem, RuleExample
 
 USUAL_WORDS: Final = CloudNativeCluster.ADVICE
 """The manual words a correction for this operator."""
+MORE_INSTANCES: Final = {"more": "Run three instances"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +33,13 @@ class ManifestCheck:
                     words = {**cluster.ADVICE, **problem.words}
                     is_certain = problem.is_certain and not cluster.values.is_fragment
                     yield replace(problem, words=words, is_certain=is_certain)
+
+
+def more_instances(cluster: OperatedCluster) -> dict[str, str]:
+    """Return the words for how a cluster gets three servers."""
+    if limit := cluster.low_instance_limit:
+        return {"more": f"Raise the operator's {limit.path[-1]}, so that it can run three instances"}
+    return MORE_INSTANCES
 
 
 def obstacles(cluster: OperatedCluster) -> Iterator[UnknownValueError | WrongTypeError]:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from typing import Final
 
 from outlast.plugins._deployment._rules.shared import (
     BLOCKED_WRITES,
+    COMMIT_SKIPS_STANDBY,
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
@@ -14,10 +17,24 @@ from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
 from outlast.plugins._deployment.operators.zalando import ZalandoCluster
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import USUAL_WORDS, ManifestCheck, manifest_example
+from outlast.plugins.kubernetes._rules.checks import (
+    MORE_INSTANCES,
+    USUAL_WORDS,
+    ManifestCheck,
+    manifest_example,
+    more_instances,
+)
+
+_LOWERED_COMMIT: Final = re.compile(
+    r"(?:^|;)[ \t]*ALTER\s+(?:DATABASE|ROLE|USER|SYSTEM)\b[^;]{0,200}?\bSET\s+synchronous_commit\s*(?:=|TO\b)"
+    r"\s*'?(?P<value>off|local|false|no|0)\b",
+    re.IGNORECASE | re.MULTILINE,
+)
 
 
 def _first_step(cluster: OperatedCluster) -> dict[str, str]:
+    if limit := cluster.low_instance_limit:
+        return {"first": f"raise the operator's {limit.path[-1]}, {SPARE_STANDBY_FIRST}"}
     return {"first": "" if cluster.instances.value > 2 else SPARE_STANDBY_FIRST}
 
 
@@ -73,8 +90,16 @@ def check_asynchronous(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_required(cluster: OperatedCluster) -> Iterator[Problem]:
     """Even minSyncReplicas gives way to the number of standbys that are ready."""
     synchronous = cluster.synchronous
-    if synchronous.count and not synchronous.insists and cluster.has_standbys and not cluster.is_replica:
-        yield Problem(synchronous.insists_at, _first_step(cluster))
+    if not synchronous.count or synchronous.insists or not cluster.has_standbys or cluster.is_replica:
+        return
+    words = _first_step(cluster)
+    if synchronous.insists_at.path[-1] == "maxSyncReplicas":
+        number = min(synchronous.count, max(int(cluster.instances.value) - 2, 1))  # leaves a standby to spare
+        words["insist"] = (
+            "remove spec.minSyncReplicas and spec.maxSyncReplicas, and set spec.postgresql.synchronous to "
+            f"{{method: any, number: {number}}} (from CloudNativePG 1.24)"
+        )
+    yield Problem(synchronous.insists_at, words)
 
 
 @NO_SPARE_SYNC_STANDBY
@@ -94,8 +119,9 @@ def check_spare_standby(cluster: OperatedCluster) -> Iterator[Problem]:
     severity="error",
     summary="{key} is {value}, but the cluster has only one instance",
     consequence="Every commit blocks.",
-    correction="Run three instances, or turn strict mode off.",
+    correction="{more}, or turn strict mode off.",
     cost="That takes two more pods, or leaves each commit on one volume.",
+    usual_words=MORE_INSTANCES,
     source="Patroni's postgresql/sync.py, which then sets synchronous_standby_names to *",
     example=manifest_example("      replicas: 1", "      replicas: 3", cluster="crunchy"),
 )
@@ -106,7 +132,7 @@ def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
         return
     if _commits_wait(cluster) and cluster.instances.value == 1:
         is_certain = not isinstance(cluster, ZalandoCluster) or bool(cluster.related)
-        yield Problem(cluster.synchronous.at, is_certain=is_certain)
+        yield Problem(cluster.synchronous.at, more_instances(cluster), is_certain=is_certain)
 
 
 @ReviewRule(
@@ -115,8 +141,9 @@ def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
     severity="warning",
     summary="{key} is {value}, so losing the primary together with a standby can lose commits",
     consequence="The operator promotes the best standby that it can reach, even if only another one has the commits.",
-    correction="Set it to true (from CloudNativePG 1.28).",
+    correction="{remedy} (from CloudNativePG 1.28).",
     cost="There is no failover until enough standbys can be reached.",
+    usual_words={"remedy": "Set it to true"},
     source='CloudNativePG\'s manual, "Automated failover", "Failover Quorum"',
     example=manifest_example("      failoverQuorum: false", "      failoverQuorum: true"),
     is_trade_off=True,
@@ -130,5 +157,26 @@ def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
     if values.switch(*path, default=False) or not _commits_wait(cluster):
         return
     is_annotated = values.at("metadata", "annotations", "alpha.cnpg.io/failoverQuorum").is_on
-    if not is_annotated and cluster.synchronous.count < cluster.instances.value - 1:
-        yield Problem(values.at(*path))
+    synchronous = cluster.synchronous
+    if is_annotated or synchronous.count >= cluster.instances.value - 1:
+        return
+    words = {}
+    if synchronous.count <= synchronous.outside:  # the webhook would reject it
+        words["remedy"] = (
+            f"Raise number to {synchronous.outside + 1}, or remove standbyNamesPre and standbyNamesPost. "
+            "Only then set failoverQuorum to true"
+        )
+    yield Problem(values.at(*path), words)
+
+
+@COMMIT_SKIPS_STANDBY
+@ManifestCheck
+def check_initial_sql(cluster: OperatedCluster) -> Iterator[Problem]:
+    """It may be meant for one database or role, or have been undone since."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.count or cluster.is_replica:
+        return
+    for key in ("postInitSQL", "postInitApplicationSQL", "postInitTemplateSQL"):
+        for path in cluster.values.entries("spec", "bootstrap", "initdb", key):
+            if match := _LOWERED_COMMIT.search(cluster.values.place(*path).text):
+                words = {"value": f"set to {match['value']} by {key}"}
+                yield Problem(cluster.values.at(*path), words, is_certain=False)

@@ -8,7 +8,13 @@ from typing import Final
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.operators.placement import NODE_KEY, ZONE_KEY
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.kubernetes._rules.checks import USUAL_WORDS, ManifestCheck, manifest_example
+from outlast.plugins.kubernetes._rules.checks import (
+    MORE_INSTANCES,
+    USUAL_WORDS,
+    ManifestCheck,
+    manifest_example,
+    more_instances,
+)
 
 _NEEDS_NODES: Final = "A pod stays pending while no other node can take it."
 _SOURCE: Final = (
@@ -23,8 +29,9 @@ _SOURCE: Final = (
     severity="warning",
     summary="{key} is {value}, so there is no standby to fail over to",
     consequence="The database is down for as long as its pod, its node or its volume is.",
-    correction="Run three instances.",
+    correction="{more}.",
     cost="Each needs its own volume and memory.",
+    usual_words=MORE_INSTANCES,
     source="Each operator's CustomResourceDefinition",
     example=manifest_example("  instances: 1", "  instances: 3"),
     is_trade_off=True,
@@ -33,7 +40,7 @@ _SOURCE: Final = (
 def check_instances(cluster: OperatedCluster) -> Iterator[Problem]:
     """A cluster without instances is shut down on purpose."""
     if cluster.instances.value == 1:
-        yield Problem(cluster.instances.at)
+        yield Problem(cluster.instances.at, more_instances(cluster))
 
 
 @ReviewRule(

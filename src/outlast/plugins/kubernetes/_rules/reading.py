@@ -9,11 +9,13 @@ from typing import Final
 
 from outlast.history.wording import joined, plural
 from outlast.plugins._deployment.discovery.unreviewable.steps import REVIEW_INPUT, argument
+from outlast.plugins._deployment.formats.hba import REPLICATION, include_of, parse_rule
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.operators.crunchy import CrunchyCluster
 from outlast.plugins._deployment.operators.resource import UnknownCause, UnknownValueError, WrongTypeError
+from outlast.plugins._deployment.operators.zalando import ZalandoCluster
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule
 from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example, obstacles
 
@@ -39,6 +41,7 @@ def check_known(deployment: Deployment) -> Iterator[Problem]:
     if not (cluster := deployment.operated):
         return
     unknown = [found for found in obstacles(cluster) if isinstance(found, UnknownValueError)]
+    unknown += [found for section in cluster.PARAMETERS for found in cluster.values.unknown_below(*section)]
     if not unknown:
         return
     keys: dict[UnknownCause, list[str]] = defaultdict(list)
@@ -128,14 +131,15 @@ def _asks_for_something(at: FileSetting) -> bool:
     return at.word not in ("", "off", "0", "{}")
 
 
-@ReviewRule(
+OVERRIDDEN: Final = ReviewRule(
     name="operator-overrides",
-    title="The operator replaces a timeout of Patroni",
+    title="The operator replaces a setting of Patroni",
     severity="warning",
     summary="{key} is {value}, but the operator replaces it with {used}",
     consequence="The setting has no effect.",
     correction="Use {right} instead.",
-    source="Crunchy's and Percona's internal/patroni/config.go, DynamicConfiguration",
+    source="Crunchy's and Percona's internal/patroni/config.go, DynamicConfiguration, and "
+    "internal/pgbackrest/postgres.go",
     example=manifest_example(
         "    dynamicConfiguration:\n      ttl: 40",
         "    leaderLeaseDurationSeconds: 40\n    dynamicConfiguration:",
@@ -143,6 +147,9 @@ def _asks_for_something(at: FileSetting) -> bool:
         replaces="    dynamicConfiguration:",
     ),
 )
+
+
+@OVERRIDDEN
 @ManifestCheck
 def check_overridden_timeouts(cluster: OperatedCluster) -> Iterator[Problem]:
     """The resource has fields of its own for these two."""
@@ -152,3 +159,58 @@ def check_overridden_timeouts(cluster: OperatedCluster) -> Iterator[Problem]:
         at, used = cluster.dynamic(key), cluster.asked_timing[key]
         if at.number(used) != used:
             yield Problem(at, {"used": used, "right": ".".join(map(str, cluster.TIMING[key]))})
+
+
+@OVERRIDDEN
+@ManifestCheck
+def check_overridden_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The operator always archives with pgBackRest. A command may hold a password."""
+    if not isinstance(cluster, CrunchyCluster):
+        return
+    mode, command = (
+        cluster.dynamic("postgresql", "parameters", key) for key in ("archive_mode", "archive_command")
+    )
+    if mode and not mode.is_on:
+        yield Problem(mode, {"used": "on", "right": "spec.backups"})
+    if command:
+        yield Problem(command, {"value": "set", "used": "its own command", "right": "spec.backups"})
+
+
+@ReviewRule(
+    name="hba-replaces-defaults",
+    title="Your pg_hba replaces the operator's rule for replication",
+    severity="error",
+    summary="{key} replaces the default rules, and admits no replication from another pod",
+    consequence="No standby can stream from the primary, or be cloned from it. The database all does not match "
+    "replication.",
+    correction='Add "hostssl replication standby all md5", with your replication_username if that is not standby.',
+    source="Zalando's pkg/cluster/k8sres.go, generateSpiloJSONConfiguration; Spilo's configure_spilo.py",
+    example=manifest_example(
+        "    pg_hba: [local all all trust, hostssl all all all md5]",
+        "    pg_hba: [local all all trust, hostssl replication standby all md5, hostssl all all all md5]",
+        cluster="zalando",
+    ),
+)
+@ManifestCheck
+def check_replication_rule(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The other operators put their own rules first."""
+    if not isinstance(cluster, ZalandoCluster):
+        return
+    lines = [cluster.values.at(*path).text for path in cluster.values.entries(*cluster.DYNAMIC, "pg_hba")]
+    if not lines or any(map(_may_admit_standby, lines)):
+        return
+    if cluster.has_standbys and not cluster.parameter("hba_file"):
+        yield Problem(cluster.dynamic("pg_hba"))
+
+
+def _may_admit_standby(line: str) -> bool:
+    """Any address counts, because a sidecar's proxy connects over the loopback interface."""
+    try:
+        rule = parse_rule(line)
+    except ValueError:
+        return "replication" in line
+    if rule is None:
+        return bool(include_of(line))
+    return (
+        rule.kind != "local" and rule.method != "reject" and rule.covers_login(REPLICATION, "") is not False
+    )

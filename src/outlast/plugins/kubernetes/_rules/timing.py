@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from outlast.history.wording import joined
+from outlast.plugins._deployment._rules.shared import PATRONI_TIMING
+from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
 from outlast.plugins._deployment.operators.cloudnative import NODE_LOSS_NOTICED_S, CloudNativeCluster
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
@@ -17,6 +20,38 @@ _EARLIER_FAILOVER: Final = "A shorter disturbance then causes a failover."
 _USUAL_PARTS: Final = "the time to notice that, the delays in the manifest, and the promotion"
 _FAILOVER_SOURCE: Final = "CloudNativePG's manual, \"Automated failover\"; Patroni's ha.py"
 _ISOLATION_CHECK: Final = ("spec", "probes", "liveness", "isolationCheck", "enabled")
+
+
+@ReviewRule(
+    name="operator-paused",
+    title="Automatic failover is turned off in a manifest",
+    severity="error",
+    summary="{key} is {value}, which turns automatic failover off",
+    consequence="No standby is promoted when the primary fails.",
+    correction="Remove the setting once the maintenance is over.",
+    source="CloudNativePG's internal/controller/cluster_controller.go, reconcile; Patroni's ha.py, "
+    "is_healthiest_node",
+    example=manifest_example("      pause: true", "      pause: false", cluster="crunchy"),
+)
+@ManifestCheck
+def check_automatic_failover(cluster: OperatedCluster) -> Iterator[Problem]:
+    """Without a standby, there is no failover to lose."""
+    if (at := cluster.disabled_failover) is not None and cluster.has_standbys:
+        yield Problem(at)
+
+
+@PATRONI_TIMING
+@ManifestCheck
+def check_patroni_timing(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The operators pass the values on, and Patroni adjusts them."""
+    if not isinstance(cluster, PatroniOperatedCluster):
+        return
+    asked = cluster.asked_timing
+    changed = {key: used for key, used in effective_timing(asked).items() if used != asked[key]}
+    if changed:
+        stated = (cluster.values.at(*cluster.TIMING[key]) for key in (*changed, *asked))
+        effect = f"It runs with {joined([f'{key} {used}' for key, used in changed.items()])} instead."
+        yield Problem(next(filter(None, stated)), {**asked, "effect": effect})
 
 
 @ReviewRule(
@@ -74,22 +109,37 @@ def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
     name="shutdown-exceeds-rto",
     title="A pod's smart shutdown can take longer than --rto allows",
     severity="warning",
-    summary="{key} is {value}, so deleting the primary's pod can stop new connections for {seconds} s, "
-    "but the RTO is {rto} s",
+    summary="{key} is {value}, so deleting the primary's pod can stop new connections for {seconds} s "
+    "({shutdown} s for the shutdown and {rest} s to replace it), but the RTO is {rto} s",
     consequence="Before a failover can start, the primary waits for its sessions to end, which those of a pool do not.",
-    correction="Set it to 0.",
+    correction="Set it to 0{further}.",
     cost="Open transactions are then rolled back when a pod stops.",
+    usual_words={"further": ""},
     source='CloudNativePG\'s manual, "Postgres Instance Manager", "Shutdown control"',
     example=replace(manifest_example("  smartShutdownTimeout: 180", "  smartShutdownTimeout: 0"), rto_s=90),
 )
 @ManifestCheck
 def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     """The default is 180 s. A failover follows, without the time to notice a lost node."""
-    if isinstance(cluster, CloudNativeCluster) and cluster.rto_s is not None:
-        shutdown = cluster.smart_shutdown
-        downtime_s = shutdown.value + cluster.failover_wait.longest_s - NODE_LOSS_NOTICED_S[1]
-        if shutdown.value and downtime_s > cluster.rto_s:
-            yield Problem(shutdown.at, {"seconds": f"{downtime_s:g}", "rto": f"{cluster.rto_s:g}"})
+    if not isinstance(cluster, CloudNativeCluster) or cluster.rto_s is None:
+        return
+    shutdown, wait = cluster.smart_shutdown, cluster.failover_wait
+    rest_s = wait.longest_s - NODE_LOSS_NOTICED_S[1] - (0 if cluster.has_standbys else wait.setting.value)
+    if not shutdown.value or shutdown.value + rest_s <= cluster.rto_s:
+        return
+    is_enough = rest_s <= cluster.rto_s
+    if not is_enough and shutdown.value <= cluster.rto_s and cluster.has_standbys:
+        return  # the failover is to blame, and failover-exceeds-rto reports it
+    times = {
+        "seconds": shutdown.value + rest_s,
+        "shutdown": shutdown.value,
+        "rest": rest_s,
+        "rto": cluster.rto_s,
+    }
+    words = {key: f"{seconds:g}" for key, seconds in times.items()}
+    yield Problem(
+        shutdown.at, {**words, "further": "" if is_enough else ". That alone does not meet the RTO"}
+    )
 
 
 @ReviewRule(

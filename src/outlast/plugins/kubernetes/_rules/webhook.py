@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from outlast.history.wording import plural
 from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.operators.cloudnative import OBJECT_STORE, SYNCHRONOUS, CloudNativeCluster
@@ -30,15 +31,22 @@ _CHOICES: Final = {
     ("spec", "primaryUpdateMethod"): ("switchover", "restart"),
     ("spec", "primaryUpdateStrategy"): ("unsupervised", "supervised"),
 }
+_LEASE: Final = ("spec", "primaryLease")
+_LEASE_DEFAULTS_S: Final = {"leaseDurationSeconds": 15, "renewDeadlineSeconds": 10, "retryPeriodSeconds": 2}
+_RESOURCES: Final = ("spec", "resources")
 
 REJECTED: Final = ReviewRule(
     name="operator-rejects",
     title="CloudNativePG rejects a setting",
     severity="error",
     summary="{key} is {value}, {reason}",
-    consequence="CloudNativePG rejects the resource, so the cluster is not created or not changed.",
+    consequence="CloudNativePG rejects the resource, {result}.",
     correction="{remedy}.",
-    usual_words={"reason": "which the operator does not allow", "remedy": "Use a value that it allows"},
+    usual_words={
+        "reason": "which the operator does not allow",
+        "remedy": "Use a value that it allows",
+        "result": "so the cluster is not created or not changed",
+    },
     source="CloudNativePG's internal/webhook/v1/cluster_webhook.go; kubectl apply --dry-run=server",
     example=manifest_example("      number: 3", "      number: 1"),
 )
@@ -71,6 +79,59 @@ def check_synchronous_counts(cluster: OperatedCluster) -> Iterator[Problem]:
         yield _rejected(
             synchronous.at, f"but spec.instances is only {servers:g}", "Add instances, or lower it"
         )
+
+
+@REJECTED
+@ManifestCheck
+def check_outside_standbys(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The operator cannot see the standbys that are not its own."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.outside:
+        return
+    synchronous, quorum = cluster.synchronous, (*SYNCHRONOUS, "failoverQuorum")
+    names = "standbyNamesPre and standbyNamesPost"
+    if not synchronous.insists:
+        yield _rejected(
+            synchronous.insists_at, f"which allows no {names}", "Remove those, or set it to required"
+        )
+    if 0 < synchronous.count <= synchronous.outside and cluster.values.switch(*quorum, default=False):
+        reason = f"but failoverQuorum needs more than the {plural(synchronous.outside, 'name')} in {names}"
+        yield _rejected(synchronous.at, reason, "Raise it, remove those names, or turn failoverQuorum off")
+
+
+@REJECTED
+@ManifestCheck
+def check_instance_count(cluster: OperatedCluster) -> Iterator[Problem]:
+    """A supervised update waits for a switchover."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    instances = cluster.instances
+    if instances.value < 1:
+        remedy = "To stop the cluster, set the annotation cnpg.io/hibernation to on instead"
+        yield _rejected(instances.at, "but must be at least 1", remedy)
+    elif instances.value == 1:
+        strategy = cluster.values.at("spec", "primaryUpdateStrategy")
+        if strategy.text == "supervised":
+            yield _rejected(
+                strategy, "but there is only one instance", "Add a standby, or set it to unsupervised"
+            )
+
+
+@REJECTED
+@ManifestCheck
+def check_lease(cluster: OperatedCluster) -> Iterator[Problem]:
+    """The primary must be able to retry a renewal before its lease ends."""
+    if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has(*_LEASE):
+        return
+    duration, deadline, retry = (cluster.values.at(*_LEASE, key) for key in _LEASE_DEFAULTS_S)
+    duration_s, deadline_s, retry_s = (
+        cluster.values.integer(*_LEASE, key, default=default) for key, default in _LEASE_DEFAULTS_S.items()
+    )
+    if duration_s <= deadline_s:
+        reason = f"but the lease ({duration_s} s) must outlast renewDeadlineSeconds ({deadline_s} s)"
+        yield _rejected(duration or deadline, reason, "Lengthen the lease, or shorten the deadline")
+    if 5 * deadline_s <= 6 * retry_s:
+        reason = f"but the deadline ({deadline_s} s) must exceed 1.2 × retryPeriodSeconds ({retry_s} s)"
+        yield _rejected(deadline or retry, reason, "Lengthen the deadline, or retry sooner")
 
 
 @REJECTED
@@ -112,11 +173,43 @@ def check_wal_size(cluster: OperatedCluster) -> Iterator[Problem]:
     """The webhook compares it only with a volume of its own."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has("spec", "walStorage"):
         return
-    at = cluster.parameter("max_wal_size")
-    if size_bytes := (as_number(at.text, "MB") or 0) * (1 << 20):
-        for volume in cluster.wal_volumes():
-            if size_bytes >= volume.value:
+    for at in map(cluster.parameter, ("min_wal_size", "max_wal_size")):
+        for volume in cluster.wal_volumes() if at else ():
+            if _bytes_of(at.text) >= volume.value:
                 yield _rejected(at, f"but the WAL volume has only {volume.at.text}", "Enlarge the volume")
+
+
+@REJECTED
+@ManifestCheck
+def check_wal_range(cluster: OperatedCluster) -> Iterator[Problem]:
+    """PostgreSQL itself would accept this."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    least, most = cluster.parameter("min_wal_size"), cluster.parameter("max_wal_size")
+    least_text, most_text = least.text or "80MB", most.text or "1GB"
+    if _bytes_of(least_text) >= _bytes_of(most_text) > 0:
+        reason = f"but min_wal_size ({least_text}) must be below max_wal_size ({most_text})"
+        yield _rejected(least or most, reason, "Raise max_wal_size, or lower min_wal_size")
+
+
+@REJECTED
+@ManifestCheck
+def check_shared_buffers(cluster: OperatedCluster) -> Iterator[Problem]:
+    """They may be in huge pages instead."""
+    if not isinstance(cluster, CloudNativeCluster) or not (at := cluster.parameter("shared_buffers")):
+        return
+    values, memory = cluster.values, (*_RESOURCES, "requests", "memory")
+    if not 0 < (values.size_bytes(*memory) or 0) < _bytes_of(at.text):
+        return
+    if "hugepages-" not in values.at(*_RESOURCES).text:
+        unit = "which the operator reads as megabytes, " if at.text.isdigit() else ""
+        reason = f"{unit}but the pods request only {values.at(*memory).text} of memory"
+        yield _rejected(at, reason, "State a smaller size with its unit, or request more memory")
+
+
+def _bytes_of(size: str) -> float:
+    """Return 0 for an invalid size. The webhook takes any number without a unit for megabytes."""
+    return (as_number(size, "MB", is_integer=False) or 0) * (1 << 20)
 
 
 @REJECTED

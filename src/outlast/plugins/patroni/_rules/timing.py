@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast.config.formats.templates import ANY_PLACEHOLDER
+from outlast.plugins._deployment._rules.shared import PATRONI_TIMING
 from outlast.plugins._deployment.formats.patroni import parse_int
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.patroni_dynamic import (
@@ -23,16 +24,7 @@ _SMALL_LAG_BYTES: Final = 10_000
 _LARGE_LAG_BYTES: Final = 100_000_000
 
 
-@ReviewRule(
-    name="patroni-timing",
-    title="ttl, loop_wait and retry_timeout do not fit together",
-    severity="warning",
-    summary="Patroni does not accept ttl {ttl} with loop_wait {loop_wait} and retry_timeout {retry_timeout}",
-    consequence="{effect}",
-    correction="Keep loop_wait + 2 × retry_timeout within ttl, with ttl at least 20 and retry_timeout at least 3.",
-    source="Patroni's config.py, _validate_and_adjust_timeouts, since 3.2",
-    example=dynamic_example("    ttl: 20\n    loop_wait: 10", "    ttl: 30\n    loop_wait: 10"),
-)
+@PATRONI_TIMING
 def check_timing_rule(deployment: Deployment) -> Iterator[Problem]:
     """Patroni adjusts the values, and only logs that."""
     for dynamic in deployment.patroni.reviewed_dynamics:

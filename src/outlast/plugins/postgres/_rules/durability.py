@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from outlast.plugins._deployment._rules.shared import (
     BLOCKED_WRITES,
+    COMMIT_SKIPS_STANDBY,
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
@@ -63,23 +64,7 @@ def check_full_page_writes(deployment: Deployment) -> Iterator[Problem]:
             yield Problem(at, fix=at.set_to("on"), is_certain=uses_rewind)
 
 
-@ReviewRule(
-    name="commit-skips-standby",
-    title="Commits do not wait for the synchronous standby",
-    severity="error",
-    summary="synchronous_commit is {value}, although replication is set to be synchronous",
-    consequence="Commits do not wait for a standby, so a failover can lose them.",
-    correction="Set synchronous_commit to on.",
-    cost="Each commit takes a round trip to a standby, and can block while none is available. With two nodes, "
-    "losing either can then stop writes.",
-    source="PostgreSQL manual, synchronous_commit",
-    example=RuleExample(
-        cluster="repmgr",
-        files="postgresql.conf",
-        bad="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = local",
-        good="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = on",
-    ),
-)
+@COMMIT_SKIPS_STANDBY
 def check_commit_waits_for_standby(deployment: Deployment) -> Iterator[Problem]:
     """A synchronous standby protects only the commits that wait for it."""
     for server in deployment.parameter_sets:

@@ -89,12 +89,12 @@ def _release(file: RepositoryFile) -> Unreviewable | None:
     if operator := _operator_of(file):
         summary = f"a cluster of {operator.OPERATOR}"
         if file.role == "template" or may_be_template(file.text):
-            return Unreviewable("operator", file.path, f"a template of {summary}", _live_step(operator))
+            return Unreviewable("operator", file.path, f"a template of {summary}", live_step(operator))
         review = NextStep("to review it", f"outlast assess {argument(file.path)} --review-only")
         return Unreviewable("operator", file.path, summary, translation_step(file.path) or review)
     if file.has(_CLOUDNATIVE_CHART) and file.has("cloudnative-pg|cnpg"):
         summary = "a release of CloudNativePG's chart for a cluster"
-        return Unreviewable("helm", file.path, summary, _live_step(CloudNativeCluster))
+        return Unreviewable("helm", file.path, summary, live_step(CloudNativeCluster))
     step = translation_step(file.path)
     manager = manager_of([file])
     if not step and not manager:
@@ -129,7 +129,8 @@ def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterat
         return
 
 
-def _live_step(operator: type[OperatedCluster]) -> NextStep:
+def live_step(operator: type[OperatedCluster]) -> NextStep:
+    """Return the step that reviews an operator's running clusters."""
     command = f"kubectl get {operator.LIVE_RESOURCES} -A -o yaml | {REVIEW_INPUT}"
     return NextStep("to review the resources once they are applied", command)
 

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from itertools import islice
 from typing import Final
 
 from outlast.config.formats.templates import placeholder_in
+from outlast.plugins._deployment.discovery.unreviewable.kubernetes import live_step
 from outlast.plugins._deployment.discovery.unreviewable.repository import (
     RepositoryFile,
     RepositoryFiles,
@@ -21,6 +24,7 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import (
     translation_step,
     vagrant_step,
 )
+from outlast.plugins._deployment.operators.kinds import CLUSTER_TYPES
 
 _TOOLS: Final = {
     "puppet": ("a Puppet module", "after Puppet has applied it"),
@@ -47,7 +51,19 @@ _OTHER_SETTINGS: Final = {
 
 
 def find_provisioning(repository: RepositoryFiles) -> list[Unreviewable]:
-    """Return the tool that writes a cluster manager's files, if there is one."""
+    """Return the tool that writes a cluster manager's files, and Terraform if it writes an operator's resource."""
+    return [*_for_manager(repository), *islice(_for_operator(repository), 1)]
+
+
+def _for_operator(repository: RepositoryFiles) -> Iterator[Unreviewable]:
+    for file in repository.of("terraform"):
+        for (group, kind), operator in CLUSTER_TYPES.items():
+            if f"{group}/v" in file.text and file.has(rf"""\bkind"?[ \t]*[:=][ \t]*["']?{kind}\b"""):
+                summary = f"a Terraform configuration that deploys a cluster of {operator.OPERATOR}"
+                yield Unreviewable("terraform", file.path, summary, live_step(operator))
+
+
+def _for_manager(repository: RepositoryFiles) -> list[Unreviewable]:
     code = repository.of(*_TOOLS, "vagrant", "dockerfile", "script", "template")
     if not (manager := manager_of(code)):
         return []

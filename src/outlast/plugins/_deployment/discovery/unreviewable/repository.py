@@ -31,6 +31,8 @@ _SETTINGS: Final = {
 """What the text of each manager's configuration contains."""
 _SETTING_WORDS: Final = ("restapi:", "bootstrap:", "conninfo", "backend_", "sr_check_period")
 """One of these is in each such text. Looking for them is much quicker."""
+_CLOUDNATIVE: Final = r"cnpg\.io|cloudnative-pg|k8s\.enterprisedb\.io"
+"""Its resource has the sections bootstrap and postgresql, as Patroni's file does."""
 
 _YAML: Final = (".yml", ".yaml")
 _TEMPLATES: Final = (
@@ -89,7 +91,10 @@ class RepositoryFile:
         """The cluster manager whose settings it contains, as a template or a here-document does, or ""."""
         if not any(word in self.text for word in _SETTING_WORDS):
             return ""
-        return next((manager for manager, patterns in _SETTINGS.items() if all(map(self.has, patterns))), "")
+        managers = [manager for manager, patterns in _SETTINGS.items() if all(map(self.has, patterns))]
+        if PATRONI in managers and self.has(_CLOUDNATIVE) and not self.has(r"^[ \t]*(restapi|scope|dcs):"):
+            managers.remove(PATRONI)
+        return next(iter(managers), "")
 
     @cached_property
     def role(self) -> str:
