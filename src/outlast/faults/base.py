@@ -152,6 +152,8 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     needs_servers: bool = False
     _destroys: tuple[FeatureKind, ...] = ()
     """The kinds of feature that it destroys on purpose, and that need not work afterwards."""
+    _targets_hosts: bool = True
+    """False if its injections name something else, such as an operator."""
     _heal_wait_s: float = 0.0
     """How long healing may wait for a machine that is rebooting."""
 

@@ -37,6 +37,7 @@ class PoolerDelete(KubernetesFault):
     name = "pooler_delete"
     about = "force-delete one pod of the pooler behind the clients' Service (Kubernetes)"
     lasts = False
+    _targets_hosts = False
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Refuse before the workload starts if the clients use no pooler."""
