@@ -43,6 +43,7 @@ NOT_RUN = {
     "outlast collect": "it needs hosts to read; tests/e2e/test_collect.py tests it",
     "outlast assess --compose": "it needs the reader's project; tests/e2e/test_scratch_killed.py runs it",
     "outlast assess cluster.yaml --kubernetes": "it needs an operator; tests/kubernetes runs it with one",
+    "outlast assess orders --in-place": "it needs an operator; tests/kubernetes runs it with one",
     "outlast install keepalived": "it needs apt's package lists, and would change the shared cache",
     "outlast install postgresql-common": "it needs apt's package lists, and would change the shared cache",
     "outlast assess my-cluster --bin": "it needs the reader's builds; tests/unit/stack/test_versions.py tests --bin",

@@ -1990,3 +1990,87 @@ rewind-without-grants:
     - [40.0, 99.0, "pg1", "patroni", "ERROR: Failed to rewind from healthy primary: pg2"]
     - [40.0, 99.0, "pg2", "postgresql", "[91] ERROR:  permission denied for function pg_read_binary_file"]
     - [40.0, 99.0, "pg1", "postgresql", "[8352] FATAL:  requested timeline 2 is not a child of this server's history"]
+
+cloudnative-pg-isolated-primary-replaced-late:
+  system: cloudnative-pg
+  settings: {}
+  kinds: {}
+  end_s: 162.21
+  finding: ["outage", "158.6 s of downtime after net_partition on shop-1, and the cluster was still unavailable when the workload ended", {"from_s": 3.59, "until_s": 162.21}]
+  cause: isolated-primary-replaced-late
+  faults:
+    - [3.59, 121.88, "net_partition", "shop-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
+  probes:
+    shop-1: [[-10.45, "primary", 3], [162.39, "", 0], [172.15, "standby", 4]]
+    shop-3: [[-10.42, "standby", 3], [114.77, "standby", 4]]
+    shop-2: [[-10.4, "standby", 3], [106.36, "primary", 4], [106.61, "", 0], [106.78, "primary", 4]]
+  lines:
+    - [8.24, 18.23, "shop-1", "cloudnative-pg", "ERROR: Instance connectivity error - liveness probe failing"]
+    - [14.92, 14.92, "shop-1", "cloudnative-pg", "INFO: Failed to renew lease"]
+    - [28.24, 28.24, "shop-1", "cloudnative-pg", "ERROR: Instance connectivity error - liveness probe failing"]
+    - [28.28, 28.28, "shop-1", "cloudnative-pg", "INFO: Received termination signal"]
+    - [28.37, 28.37, "shop-1", "postgresql", "[22] LOG:  received smart shutdown request"]
+    - [28.86, 121.66, "shop-1", "postgresql", "[304] FATAL:  the database system is shutting down"]
+    - [89.35, 89.35, "shop-2", "cloudnative-pg", "INFO: Acquiring primary lease"]
+    - [105.41, 105.41, "shop-2", "cloudnative-pg", "INFO: Acquired primary lease"]
+    - [105.91, 105.91, "shop-2", "postgresql", "[30] LOG:  selected new timeline ID: 4"]
+    - [122.62, 167.2, "shop-1", "postgresql", "[484] FATAL:  the database system is shutting down"]
+
+cloudnative-pg-smart-shutdown:
+  system: cloudnative-pg
+  settings: {}
+  kinds: {}
+  end_s: 144.2
+  finding: ["outage", "new connections could not commit for 139.9 s, and still could not when the workload ended; in the workload's sessions: 0.2 s of downtime after pod_delete on shop-2", {"from_s": 4.29, "until_s": 144.2}]
+  cause: smart-shutdown
+  faults:
+    - [4.42, 136.29, "pod_delete", "shop-2", {"force": false}]
+  probes:
+    shop-3: [[-4.66, "standby", 2], [153.02, "standby", 3]]
+    shop-1: [[-4.64, "standby", 2], [148.4, "primary", 3], [148.52, "", 0], [148.77, "primary", 3]]
+    shop-2: [[-4.63, "primary", 2], [3.9, "", 0], [156.93, "standby", 2], [159.25, "standby", 3]]
+  lines:
+    - [3.88, 3.88, "shop-2", "cloudnative-pg", "INFO: Received termination signal"]
+    - [4.31, 4.31, "shop-2", "postgresql", "[23] LOG:  received smart shutdown request"]
+    - [4.41, 135.99, "shop-2", "postgresql", "[219] FATAL:  the database system is shutting down"]
+    - [136.44, 144.88, "shop-2", "postgresql", "[1177] FATAL:  the database system is shutting down"]
+    - [146.31, 146.31, "shop-1", "cloudnative-pg", "INFO: Acquiring primary lease"]
+    - [146.34, 146.34, "shop-1", "cloudnative-pg", "INFO: Acquired primary lease"]
+    - [147.64, 147.64, "shop-1", "postgresql", "[38] LOG:  selected new timeline ID: 3"]
+
+cloudnative-pg-operator-down:
+  system: cloudnative-pg
+  settings: {}
+  kinds: {}
+  end_s: 80.1
+  finding: ["outage", "56.1 s of downtime after pod_delete on shop-2; it did not end until Outlast healed the fault", {"from_s": 13.14, "until_s": 69.24}]
+  cause: operator-down
+  faults:
+    - [5.34, 44.14, "operator_stop", "operator", {}]
+    - [11.05, 11.12, "pod_delete", "shop-2", {"force": true}]
+  probes:
+    shop-2: [[-3.26, "primary", 7], [13.17, "", 0], [77.85, "standby", 8]]
+    shop-3: [[-3.25, "standby", 7], [70.98, "standby", 8]]
+    shop-1: [[-3.23, "standby", 7], [65.16, "standby", 8], [65.42, "", 0], [65.78, "primary", 8]]
+  lines:
+    - [11.01, 11.01, "shop-2", "cloudnative-pg", "INFO: Received termination signal"]
+    - [11.13, 11.13, "shop-2", "postgresql", "[26] LOG:  received smart shutdown request"]
+    - [11.75, 12.32, "shop-2", "postgresql", "[1594] FATAL:  the database system is shutting down"]
+    - [48.18, 48.18, "shop-1", "cloudnative-pg", "INFO: Acquiring primary lease"]
+    - [64.28, 64.28, "shop-1", "cloudnative-pg", "INFO: Acquired primary lease"]
+    - [64.83, 64.83, "shop-1", "postgresql", "[38] LOG:  selected new timeline ID: 8"]
+
+cloudnative-pg-kubelet-lost:
+  system: cloudnative-pg
+  settings: {}
+  kinds: {}
+  end_s: 184.1
+  finding: ["outage", "new connections could not commit for 127.5 s; in the workload's sessions: 85 ms of downtime after kubelet_partition on shop-2; it did not end until Outlast healed the fault", {"from_s": 55.79, "until_s": 183.28}]
+  cause: kubelet-lost
+  faults:
+    - [2.82, 177.82, "kubelet_partition", "shop-2", {}]
+  probes:
+    shop-1: [[-5.58, "standby", 7], [-3.94, "", 0], [-3.76, "standby", 7]]
+    shop-3: [[-5.58, "standby", 7], [-3.97, "", 0], [-3.81, "standby", 7]]
+    shop-2: [[-5.56, "primary", 7], [-3.91, "", 0], [-3.73, "primary", 7]]
+  lines: []

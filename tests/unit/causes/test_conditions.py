@@ -16,9 +16,11 @@ from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.config.loader import load_cluster
 from outlast.config.serialise import to_document
 from outlast.history._connections import ConnectionAttempt
+from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history.cluster_logs import LOG_RULES
 from outlast.history.history import FaultRecord, NodeObservation, Said
 from outlast.history.store import RunDocument
+from outlast.plugins.kubernetes._cloudnative.settings import stated_settings
 from outlast.run.cause_rules import diagnostician_for, rules_of
 from outlast.systems.registry import system_names
 
@@ -94,6 +96,21 @@ def test_advice_for_an_attached_cluster_names_the_settings_that_are_unknown() ->
     assert "could not read patroni.failsafe_mode" in advice(run, "demoted-on-dcs-loss")
     assert "could not read watchdog" in advice(run, "manager-down-without-watchdog")
     assert "Turn on" not in advice(run, "asynchronous-replication")
+
+
+@pytest.mark.parametrize(
+    ("synchronous", "expected"),
+    [
+        (None, "synchronous to {{method: any"),
+        ({"method": "any", "number": 1, "dataDurability": "preferred"}, "dataDurability to required."),
+        ({"method": "any", "number": 1}, "smartShutdownTimeout to 0."),
+    ],
+)
+def test_advice_for_cloudnative_pg_leaves_out_what_its_resource_has(synchronous, expected) -> None:
+    settings = stated_settings({"spec": {"postgresql": {"synchronous": synchronous}}})
+    notes = {LOG_RULES: "cloudnative-pg", RULE_SETTINGS: settings}
+    run = diagnostician_for(RunDocument("d", "attached", "", 1, "", "", notes=notes))
+    assert expected in advice(run, "isolated-primary-not-stopped").rpartition("Set ")[2]
 
 
 def test_a_timer_is_computed_from_settings_with_their_units() -> None:

@@ -72,6 +72,7 @@ def verdict(*cases):
 
 CLEAN, SPOILED = run(), RunOutcome(seed=1, gap="the fault had no effect")
 UNTIMED = run(gap="too busy", open_kinds=frozenset({SLOW}))
+MASKED_OUTAGE = run(SPLIT, outage_s=20, open_kinds=frozenset({SLOW}))
 
 
 @pytest.fixture(autouse=True)
@@ -178,6 +179,10 @@ def attempt(before, after, **options):
         ([loss(9)], [CLEAN, loss(3)], Proof.FAILED),
         ([loss(2)], [loss(1)], Proof.FAILED),
         ([loss(9)], [run(SPLIT)], Proof.FAILED),
+        ([MASKED_OUTAGE], [run(SLOW, outage_s=20)], Proof.VERIFIED),
+        ([MASKED_OUTAGE], [run(SLOW, outage_s=21)], Proof.FAILED),
+        ([MASKED_OUTAGE], [run(SLOW, outage_s=20, outage_ended=False)], Proof.FAILED),
+        ([run(SPLIT, outage_s=20)], [run(SLOW, outage_s=20)], Proof.FAILED),
         ([loss(9)], [loss(1, NO_REJOIN)], Proof.FAILED),
         ([loss(9)], [], Proof.OPEN),
         ([loss(9)], [SPOILED], Proof.OPEN),

@@ -14,10 +14,12 @@ from urllib.parse import urlsplit
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster
 from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.kubernetes import rbac
+from outlast.plugins.kubernetes._cloudnative.section import SYSTEM as CLOUDNATIVE
 from outlast.plugins.kubernetes.ephemeral import USES, EphemeralAgents
 from outlast.plugins.kubernetes.fault_table import FAULTS
 from outlast.plugins.kubernetes.kubectl import Kubectl
@@ -62,6 +64,7 @@ class KubernetesCluster(AttachedCluster):
     """How long a fault with ``heal: after_failover`` stays beyond the promotion, whatever the downtime limit."""
     _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
     _primary_manager = on_demand(".switchover:primary_manager")
+    _cloudnative_settings = on_demand("._cloudnative.settings:running_settings")
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
     """Through the relay, more frequent probes of the servers would cost as much CPU time as the workload."""
@@ -339,6 +342,13 @@ class KubernetesCluster(AttachedCluster):
                 **({"passfile": self._passfile.path} if self._passfile else {}),
             },
         )
+
+    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+        """Also note the settings of a CloudNativePG resource, so that a report's advice suits them."""
+        await super().refresh_sync(seen)
+        if self.section.operator == CLOUDNATIVE and self.section.resource:
+            settings = await self._cloudnative_settings(self.kubectl, self.section.resource)
+            self._run_notes = {**self._run_notes, RULE_SETTINGS: settings}
 
     def _sync_manager(self) -> object:
         """Ask the operator's resource if no manager has an API."""

@@ -11,9 +11,19 @@ remedies:
         Set spec.postgresql.synchronous to {{method: any, number: 1, dataDurability: required}}, with at least three
         instances.
       risk: Writes stop while no standby is connected.
+      settings: {spec.postgresql.synchronous.method: ''}
+    - &older-settings
+      text: Remove spec.minSyncReplicas and spec.maxSyncReplicas, which the operator rejects beside that.
+      risk: none
+      settings: {spec.maxSyncReplicas: '[1-9]\d*'}
+    - &required
+      text: Set spec.postgresql.synchronous.dataDurability to required.
+      risk: Writes stop while no standby is connected.
+      settings: {spec.postgresql.synchronous.dataDurability: preferred}
   promoted-standby-lacked-commits:
     - text: Set spec.postgresql.synchronous.failoverQuorum to true.
       risk: The operator then does not fail over unless it reaches enough standbys to find every commit.
+      unless: {spec.postgresql.synchronous.failoverQuorum: 'on'}
   synchronous-standby-wait: &spare-standby
     - text: Run at least one more standby than spec.postgresql.synchronous.number.
       risk: none
@@ -37,7 +47,10 @@ rules:
       - &no-smart-shutdown
         text: Set spec.smartShutdownTimeout to 0.
         risk: A server that is stopping ends its sessions at once, so transactions in progress are rolled back.
+        unless: {spec.smartShutdownTimeout: '0'}
       - *synchronous
+      - *older-settings
+      - *required
     permanent: true
 
   - id: operator-down
@@ -113,8 +126,9 @@ rules:
       - {log: cloudnative-pg, node: subject, match: 'INFO: Failed to renew lease'}
     unless: [*isolated]
     remedy:
-      - text: Leave spec.probes.liveness.isolationCheck enabled.
+      - text: Set spec.probes.liveness.isolationCheck.enabled to true.
         risk: A primary then restarts if it reaches neither the API server nor one of its standbys.
+        unless: {spec.probes.liveness.isolationCheck.enabled: 'on'}
 
   - id: smart-shutdown
     explains: [outage]
