@@ -135,3 +135,8 @@ def test_one_of_several_clusters_must_be_chosen():
 def test_a_base_and_its_patch_are_refused_instead_of_guessed():
     with pytest.raises(ConfigError, match="also defined"):
         _ = manifest_of(HEAD + "---\n" + HEAD).cluster
+
+
+def test_a_cluster_without_a_name_is_refused():
+    with pytest.raises(ConfigError, match=r"db.yaml:2.*has no name"):
+        _ = manifest_of(HEAD.replace("name: shop", "name: ")).cluster

@@ -59,7 +59,7 @@ class UserManifest:
             raise self._no_cluster()
         matches = [found for found in clusters if self.chosen in (None, found.name, _full_name(found))]
         if len(matches) == 1:
-            return matches[0]
+            return _named(matches[0])
         names = list(dict.fromkeys(map(_full_name, matches or clusters)))
         if matches and len(names) == 1:
             raise ConfigError(
@@ -131,6 +131,13 @@ class UserManifest:
             f"there is no Cluster of {GROUP} in {', '.join(source.file for source in self.sources)}",
             hint=f"pass its manifest, or render it: {_RENDER}",
         )
+
+
+def _named(cluster: ManifestResource) -> ManifestResource:
+    if not cluster.name:
+        line = cluster.line_of("kind")
+        raise ConfigError("the Cluster has no name", file=cluster.file, line=line, hint="set metadata.name")
+    return cluster
 
 
 def _full_name(resource: ManifestResource) -> str:
