@@ -7,8 +7,9 @@ import traceback
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Literal, Protocol
+from typing import Protocol
 
+from outlast.checkers._terms import Obstacle
 from outlast.checkers.causes.cause import Cause
 from outlast.history.history import JSON, History
 from outlast.units import NS_PER_S
@@ -24,8 +25,6 @@ class Verdict(StrEnum):
     INVALID = "invalid"
     """The run proves nothing, for example because a fault had no effect or no write was acknowledged."""
 
-
-_Obstacle = Literal["overload", "no-final-read", "steps-left-out"]
 
 _WORST_FIRST = (Verdict.FAIL, Verdict.INVALID, Verdict.UNKNOWN, Verdict.PASS)
 
@@ -78,7 +77,7 @@ class Finding:
     cause: Cause | None = None
     judged: bool = True
     omitted: int | None = None
-    obstacle: _Obstacle | None = None
+    obstacle: Obstacle | None = None
 
     @property
     def margin(self) -> float | None:

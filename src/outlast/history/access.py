@@ -7,14 +7,13 @@ from typing import Any, Final
 import numpy as np
 
 from outlast.errors import PluginError
-from outlast.history._programs import commit_function
+from outlast.history._masks import BOOKKEEPING_FUNCTIONS
+from outlast.history._masks import with_function as with_function
 from outlast.history.op import Mask, Ops
 from outlast.registry import Registry
 
 _READ_FUNCTIONS: Final = ("read", "take")
 _READ_SUFFIX: Final = "-read"
-_BOOKKEEPING: Final = ("command-started", "command-ended")
-"""Functions that record events of a user's program. They are not sent to the database."""
 _READ_ONLY_SQLSTATE: Final = "25006"
 _WORKLOADS: Final = Registry[object]("workloads")
 
@@ -51,20 +50,7 @@ def reads(ops: Ops, also: str = "") -> Mask:
 
 def writes(ops: Ops, read_function: str = "") -> Mask:
     """Return the mask of operations that write. O(n)."""
-    return ~reads(ops, read_function) & ~with_function(ops, *_BOOKKEEPING)
-
-
-def _counted_once(ops: Ops) -> Mask:
-    """Return the mask of all operations, except the observed commits of a program that reports its own operations."""
-    return ~with_function(
-        ops,
-        *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),
-    )
-
-
-def with_function(ops: Ops, *functions: str) -> Mask:
-    """Return the mask of operations that have one of these functions. O(n)."""
-    return np.isin(ops.f, [code for code, name in enumerate(ops.f_names) if name in functions])
+    return ~reads(ops, read_function) & ~with_function(ops, *BOOKKEEPING_FUNCTIONS)
 
 
 def without_probes(ops: Ops, mask: Mask) -> Mask:

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Self
 
-from outlast.checkers.base import Evidence, Finding, Verdict, _Obstacle, omitted_cases
+from outlast.checkers._terms import Obstacle
+from outlast.checkers.base import Evidence, Finding, Verdict, omitted_cases
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
 from outlast.history.documents import Documented, document_of, value_of
@@ -36,7 +37,7 @@ class CheckResult(Documented):
     cause: Cause | None = None
     judged: bool = True
     omitted: int | None = None
-    obstacle: _Obstacle | None = None
+    obstacle: Obstacle | None = None
 
     def remainder(self, shown: int) -> int:
         """Return how many cases remain after the first ``shown`` pieces of evidence, including unstored ones."""

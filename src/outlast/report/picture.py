@@ -14,7 +14,8 @@ import numpy as np
 
 from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.durability.writes import missing_writes, seconds_in
-from outlast.history.access import _BOOKKEEPING, reads, with_function
+from outlast.history._masks import BOOKKEEPING_FUNCTIONS
+from outlast.history.access import reads, with_function
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.report.nodes import node_names, stretches
@@ -46,7 +47,7 @@ def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -
     def columns(at_ns: I64) -> I64:
         return np.clip((at_ns - start_ns) * width // max(1, end_ns - start_ns), 0, width - 1)
 
-    acknowledged = done & ops.outcome_is(Outcome.OK) & ~with_function(ops, *_BOOKKEEPING)
+    acknowledged = done & ops.outcome_is(Outcome.OK) & ~with_function(ops, *BOOKKEEPING_FUNCTIONS)
     if (written := acknowledged & ~reads(ops)).any():  # reads may go on during an outage
         acknowledged = written
     writes, faults = np.full(width, " "), np.full(width, " ")

@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Final
 
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.checkers.definition import LimitKind, definition_of
+from outlast.history._config_folder import configuration_folder
 from outlast.history.wording import plural, rounded_seconds
+from outlast.report._figures import AVAILABILITY_OF
 from outlast.report.cluster_logs import log_lines
 from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
 from outlast.report.lines import VERDICT_STYLES, Lines
 from outlast.report.refusals import Refusal
-from outlast.report.run_report import _AVAILABILITY_OF, FaultReport, RunReport, lateness_words
+from outlast.report.run_report import FaultReport, RunReport, lateness_words
 
 EVIDENCE_MAX: Final = 5
 REFUSALS_MAX: Final = 5
 _OUTCOMES: Final = {"fail": "failed", "info": "had an unknown outcome", "local": "committed only locally"}
 _EFFECTS: Final = {True: "Took effect", False: "Did not take effect", None: "May not have taken effect"}
-_CONFIG_FOLDER: Final = "config"
 
 
 def add_details(out: Lines, run: RunReport) -> None:
@@ -38,7 +38,7 @@ def add_details(out: Lines, run: RunReport) -> None:
             out.heading(heading)
         for line in lines:
             out.line((line.rstrip(), ""))
-    if folder := _configuration_folder(run.store):
+    if folder := configuration_folder(run.store):
         out.heading("Configuration files at the end of the run, without passwords")
         out.line((f"  {folder}", ""))
 
@@ -112,7 +112,7 @@ def _workload(out: Lines, run: RunReport) -> None:
         # Rounded down, so that a run with downtime never shows 100%.
         share = f"{int(round(run.availability * 10_000, 6)) / 100:g}%"
         out.field(
-            "Availability", f"{share} {_AVAILABILITY_OF}" + (" (not checked)" if run.fast_forward else "")
+            "Availability", f"{share} {AVAILABILITY_OF}" + (" (not checked)" if run.fast_forward else "")
         )
     out.field("Duration", run.load_end.summary if run.load_end else "")
     for number, refusal in enumerate(run.refused[:REFUSALS_MAX]):
@@ -141,9 +141,3 @@ def _cluster(out: Lines, run: RunReport) -> None:
         out.heading("Cluster and test machine")
     for label, text in fields:
         out.field(label, text)
-
-
-def _configuration_folder(store: str) -> str:
-    """Return the directory with a run's configuration files, or "" if the run has none."""
-    folder = Path(store, _CONFIG_FOLDER)
-    return str(folder) if store and folder.is_dir() else ""

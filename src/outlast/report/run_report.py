@@ -21,7 +21,8 @@ from outlast.checkers.overload import figures as lateness_figures
 from outlast.checkers.overload import unsent_share
 from outlast.config.traits import traits_of
 from outlast.history._lab_differences import LabDifference, differences_in
-from outlast.history.access import _counted_once, with_function, writes
+from outlast.history._masks import counted_once
+from outlast.history.access import with_function, writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.documents import Documented, document_of
@@ -31,6 +32,8 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.history.wording import rounded_seconds
 from outlast.report._connections import ConnectionCounts
+from outlast.report._figures import Number as Number
+from outlast.report._figures import as_number
 from outlast.report._lab_differences import run_entries
 from outlast.report._program import ProgramReport
 from outlast.report._versions import program_versions, unobserved_in
@@ -45,9 +48,6 @@ from outlast.report.transitions import transitions
 from outlast.report.two_primaries import TwoPrimaries, two_primaries
 from outlast.units import NS_PER_S
 
-Number = int | float
-
-_AVAILABILITY_OF: Final = "of the application's operations from 0 s on succeeded and were not lost"
 _SLOW_HEALING_S: Final = 0.5
 
 
@@ -282,7 +282,7 @@ class RunReport:
 def run_report(history: History, document: RunDocument, store: Path) -> RunReport:
     """Return the report of a run from its store. O(ops)."""
     ops = history.ops
-    counted = _counted_once(ops)
+    counted = counted_once(ops)
     counts = {outcome: int((ops.outcome_is(outcome) & counted).sum()) for outcome in Outcome}
     reported = with_function(ops, *(program.workload for program in history.programs if program.is_measured))
     checks = tuple(CheckResult.from_document(finding) for finding in document.findings)
@@ -303,7 +303,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         replay=document.replay,
         store=str(store),
         started=document.started,
-        duration_s=_number(notes.get("duration_s")),
+        duration_s=as_number(notes.get("duration_s")),
         ops=OpCounts(
             int(counted.sum()),
             counts[Outcome.OK],
@@ -313,17 +313,17 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
             int((writes(ops) & ~reported & ops.outcome_is(Outcome.OK)).sum()),
             int(np.isin(ops.process, ops.probes).sum()),
         ),
-        acked_lost=_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
+        acked_lost=as_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
         acked_lost_direct=_lost_direct(by_name.get("lost_writes"), history),
         outage_s=outage_s,
         connect_outage_s=None if connect_gap is None else connect_gap.seconds,
         connections=ConnectionCounts.of(history),
-        outage=OutagePhases(*(_number(gap.get(name)) for name in ("detect_s", "promote_s", "route_s"))),
-        model=ModelOutage(_number(notes.get("model_s")), _text(notes.get("model"))),
-        availability=_number(notes.get("availability", gap.get("availability"))),
-        two_writers_s=_number(_value(by_name.get("split_brain"))),
+        outage=OutagePhases(*(as_number(gap.get(name)) for name in ("detect_s", "promote_s", "route_s"))),
+        model=ModelOutage(as_number(notes.get("model_s")), _text(notes.get("model"))),
+        availability=as_number(notes.get("availability", gap.get("availability"))),
+        two_writers_s=as_number(_value(by_name.get("split_brain"))),
         replicas_equal=equal if isinstance(equal, bool) else None,
-        rejoin_s=_number(notes.get("rejoin_s")),
+        rejoin_s=as_number(notes.get("rejoin_s")),
         plan=document.plan,
         faults=tuple(_fault(fault, history) for fault in history.faults),
         checks=checks,
@@ -353,7 +353,7 @@ def _lost_direct(check: CheckResult | None, history: History) -> Number | None:
     if check is None or check.value is None:
         return None
     counts = [
-        _number(piece.details["lost_direct"]) or 0
+        as_number(piece.details["lost_direct"]) or 0
         for piece in check.evidence
         if "lost_direct" in piece.details
     ]
@@ -367,9 +367,9 @@ def _is_about_connections(check: CheckResult) -> bool:
 def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[str, JSON]]:
     """Return the length and the details of the workload's own longest gap."""
     if check is None or not _is_about_connections(check):
-        return _number(_value(check)), check.evidence[0].details if check and check.evidence else {}
+        return as_number(_value(check)), check.evidence[0].details if check and check.evidence else {}
     gaps = [
-        (round((_number(gap["until_s"]) or 0) - (_number(gap["from_s"]) or 0), 6), gap)
+        (round((as_number(gap["until_s"]) or 0) - (as_number(gap["from_s"]) or 0), 6), gap)
         for gap in (piece.details for piece in check.evidence)
         if "availability" in gap
     ]
@@ -379,13 +379,13 @@ def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[
 def lateness_words(lateness: Mapping[str, JSON]) -> str:
     """Return the text that follows the figure for CPU pressure. Its figures are those of ``checkers.too_busy``."""
     lag, late, probe = (
-        rounded_seconds(_number(lateness[key]) or 0) for key in ("lag_s", "fault_late_s", "look_s")
+        rounded_seconds(as_number(lateness[key]) or 0) for key in ("lag_s", "fault_late_s", "look_s")
     )
     text = (
-        f"share of time that processes waited for a CPU. Steal time: {_number(lateness['stolen']) or 0:.1%}. "
+        f"share of time that processes waited for a CPU. Steal time: {as_number(lateness['stolen']) or 0:.1%}. "
         f"Outlast's longest delays: event loop {lag}, fault injection {late}, health probe {probe}."
     )
-    unsent = _number(lateness["unsent"])
+    unsent = as_number(lateness["unsent"])
     return (
         f"{text} {unsent:.1%} of operations were not sent because all clients were busy." if unsent else text
     )
@@ -421,10 +421,6 @@ def _fault(fault: FaultRecord, history: History) -> FaultReport:
 
 def _value(check: CheckResult | None) -> JSON:
     return None if check is None else check.value
-
-
-def _number(value: JSON) -> Number | None:
-    return value if isinstance(value, int | float) and not isinstance(value, bool) else None
 
 
 def _text(value: JSON) -> str | None:

@@ -9,19 +9,20 @@ from dataclasses import dataclass, replace
 from pathlib import PurePath
 from typing import Final
 
+from outlast.checkers._terms import CONCURRENT, losses_by_path, split_brain_clause
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.availability._healing import HEALED_MEANWHILE, LATER_STEP
 from outlast.checkers.base import Verdict, worst
-from outlast.checkers.causes.cause import QuotedLine, _StandbyReason
-from outlast.checkers.durability.lost_writes import _by_path
-from outlast.checkers.durability.split_brain import _CONCURRENT, _split_brain_clause
+from outlast.checkers.causes._evidence import StandbyReason
+from outlast.checkers.causes.cause import QuotedLine
 from outlast.history._programs import HEADLINE
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
+from outlast.report._figures import UNTIL_PROMOTED, as_number
 from outlast.report._suggestions import Suggestion as Suggestion
 from outlast.report._suggestions import suggestions_for
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport, _number
+from outlast.report.run_report import RunReport
 
 NOT_MEASURED: Final = "not measured"
 _CONNECTIONS_LABEL: Final = "New connections"
@@ -29,7 +30,6 @@ _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
 _DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
 OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
-_UNTIL_PROMOTED: Final = "detection and promotion"
 _INSTANT_DETECTION_S: Final = 1.0
 _LATE_OUTAGE_S: Final = 5.0
 
@@ -80,7 +80,7 @@ class Explanation:
     is_identified: bool
     lines: tuple[QuotedLine, ...] = ()
     suggestions: tuple[Suggestion, ...] = ()
-    standbys: tuple[_StandbyReason, ...] = ()
+    standbys: tuple[StandbyReason, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,14 +180,14 @@ def _failure(check: CheckResult) -> str:
     """Return the headline for a failed check."""
     if headline := _details(check).get(HEADLINE):
         return str(headline)
-    value, limit = _number(check.value), _number(check.limit)
+    value, limit = as_number(check.value), as_number(check.limit)
     if check.name in _LOSS_CHECKS and value and value > (limit or 0):
         missing = plural(value, "committed write is", "committed writes are")
         where = " from the restored backup" if check.name == "restorable" else ""
         return f"Data loss: {missing} missing{where}" + (f" (limit: {limit:,})." if limit else ".")
     if check.name == "split_brain":
         lasted = f" for {rounded_seconds(value)}" if value else ""
-        return f"Split brain: {_split_brain_clause(check.anomalies, _details(check))}{lasted}."
+        return f"Split brain: {split_brain_clause(check.anomalies, _details(check))}{lasted}."
     if check.name == "outage" and value is not None and limit is not None:
         if _details(check).get(HEALED_MEANWHILE):
             return f"Clients were down beyond the limit of {_limit_seconds(limit)}, until Outlast healed the fault."
@@ -209,12 +209,12 @@ def _failure(check: CheckResult) -> str:
 
 def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
     label = "Data loss (RPO)"
-    if check is None or (lost := _number(check.value)) is None:
+    if check is None or (lost := as_number(check.value)) is None:
         return _unmeasured(label, check)
-    limit = _number(check.limit)
+    limit = as_number(check.limit)
     is_explained_by_count = (check.verdict is Verdict.FAIL) == (lost > (limit or 0))
     details = _details(check)
-    first_s, last_s = _number(details.get("lost_from_s")), _number(details.get("lost_until_s"))
+    first_s, last_s = as_number(details.get("lost_from_s")), as_number(details.get("lost_until_s"))
     if (
         check.name == "restorable"
         or run.program
@@ -229,7 +229,7 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
     else:
         detail = f"committed {_period(first_s, last_s)}, out of {run.acked_writes:,} in total"
     if lost and run.ops.probes and run.acked_lost_direct is not None and detail != check.summary:
-        detail += f"; {_by_path(lost, run.acked_lost_direct)}"
+        detail += f"; {losses_by_path(lost, run.acked_lost_direct)}"
     if (local := check.anomalies.get("local_lost")) and detail != check.summary:
         detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
     is_certain = check.verdict in _DECIDED and not (run.program and run.program.unchecked)
@@ -247,23 +247,23 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
 
 def _downtime(run: RunReport, check: CheckResult | None, loss: CheckResult | None) -> Statement:
     label = "Downtime (RTO)"
-    if check is None or (outage_s := _number(check.value)) is None:
+    if check is None or (outage_s := as_number(check.value)) is None:
         return _unmeasured(label, check)
-    limit = _number(check.limit)
+    limit = as_number(check.limit)
     value = seconds_beside(outage_s, limit)
     phases = run.outage.to_document()
-    names = OUTAGE_PHASES | ({} if run.outage.promote_s else {"detect_s": _UNTIL_PROMOTED, "promote_s": ""})
+    names = OUTAGE_PHASES | ({} if run.outage.promote_s else {"detect_s": UNTIL_PROMOTED, "promote_s": ""})
     parts = [
         f"{name} {seconds:.1f} s"
         for key, name in names.items()
-        if name and (seconds := _number(phases[key])) is not None
+        if name and (seconds := as_number(phases[key])) is not None
     ]
     if parts and run.outage.route_s is None:
         parts.append(f"reconnection {NOT_MEASURED} (the rest includes idle time between writes)")
-    start_s = _number(_details(check).get("from_s"))
+    start_s = as_number(_details(check).get("from_s"))
     is_of_connections = bool(_details(check).get(NEW_CONNECTIONS))
     if is_of_connections or (
-        start_s is not None and was_detected_before_outage(run, start_s, _number(phases["detect_s"]))
+        start_s is not None and was_detected_before_outage(run, start_s, as_number(phases["detect_s"]))
     ):
         parts = []
     if _details(check).get("ended") is False:
@@ -314,8 +314,8 @@ def was_detected_before_outage(run: RunReport, start_s: float, detect_s: float |
 
 
 def _includes_lost_writes(outage: CheckResult, loss: CheckResult) -> bool:
-    start_s, end_s = (_number(_details(outage).get(key)) for key in ("from_s", "until_s"))
-    first_s, last_s = (_number(_details(loss).get(key)) for key in ("lost_from_s", "lost_until_s"))
+    start_s, end_s = (as_number(_details(outage).get(key)) for key in ("from_s", "until_s"))
+    first_s, last_s = (as_number(_details(loss).get(key)) for key in ("lost_from_s", "lost_until_s"))
     if start_s is None or end_s is None or first_s is None or last_s is None:
         return False
     return first_s < end_s and last_s > start_s
@@ -323,14 +323,14 @@ def _includes_lost_writes(outage: CheckResult, loss: CheckResult) -> bool:
 
 def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
     label = "Split brain"
-    if check is None or (lasted_s := _number(check.value)) is None:
+    if check is None or (lasted_s := as_number(check.value)) is None:
         return _unmeasured(label, check)
-    limit = _number(check.limit)
+    limit = as_number(check.limit)
     stated = f"at most {_limit_seconds(limit)}" if limit else ""
     if lasted_s or check.anomalies or check.verdict is Verdict.FAIL:
         both = next((period for period in run.two_primaries if len(period.committed or ()) == 2), None)
-        detail = _split_brain_clause(check.anomalies, _details(check))
-        if _details(check).get(_CONCURRENT, both is not None):
+        detail = split_brain_clause(check.anomalies, _details(check))
+        if _details(check).get(CONCURRENT, both is not None):
             detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
         return Statement(
             label, seconds_beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
@@ -395,7 +395,7 @@ def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
 
 def _where_to_look(run: RunReport, check: CheckResult) -> str:
     details = _details(check)
-    moments = (_number(details.get(key)) for key in ("lost_from_s", "from_s", "at_s"))
+    moments = (as_number(details.get(key)) for key in ("lost_from_s", "from_s", "at_s"))
     at_s = next((moment for moment in moments if moment is not None), None)
     when = "" if at_s is None else f", starting about {max(at_s, 0):.0f} s into the workload"
     name = shlex.quote(PurePath(run.store).name)

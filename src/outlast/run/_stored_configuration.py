@@ -11,8 +11,8 @@ from typing import Final
 from outlast._secrets import redacted, redacted_value, secrets_in
 from outlast.clusters.service_registry import service_of
 from outlast.config.serialise import to_document
+from outlast.history._config_folder import CONFIG_FOLDER
 from outlast.history.store import RunDocument
-from outlast.report.run_details import _CONFIG_FOLDER
 from outlast.systems._configuration import patterns_of
 from outlast.systems.base import Cluster
 
@@ -31,11 +31,11 @@ def store_configuration(cluster: Cluster, folder: Path) -> None:
             # For a deeper path, only the file name is kept. Such a path is the program's private layout, and
             # may contain hidden directories and the lab's own path.
             copy = (
-                folder / _CONFIG_FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
+                folder / CONFIG_FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
             )
             with contextlib.suppress(OSError):
                 text = redacted(path.read_text(encoding="utf-8", errors="replace"), secrets)
-                (folder / _CONFIG_FOLDER).mkdir(mode=0o700, exist_ok=True)
+                (folder / CONFIG_FOLDER).mkdir(mode=0o700, exist_ok=True)
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 copy.write_text(text, encoding="utf-8")
 

@@ -14,8 +14,9 @@ from pydantic import TypeAdapter, ValidationError
 
 from outlast._secrets import redacted_log
 from outlast.checkers.base import Finding
+from outlast.checkers.causes._rule_parts import StandbyRule
 from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern, _StandbyRule
+from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern
 from outlast.clock import now_ns
 from outlast.config.document import read_document
 from outlast.config.stored import stored_cluster
@@ -160,7 +161,7 @@ def _steps_of(system: str) -> dict[str, LinePattern]:
     return {step: line for file in reversed(_files_of(system)) for step, line in file.steps.items()}
 
 
-def _standby_rules_of(system: str) -> tuple[_StandbyRule, ...]:
+def _standby_rules_of(system: str) -> tuple[StandbyRule, ...]:
     return tuple(rule for file in _files_of(system) for rule in file.standbys)
 
 

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from outlast.checkers.base import Finding
+from outlast.checkers.causes._rule_parts import RemedyPart
 from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseRule, _Advice
+from outlast.checkers.causes.rules import CauseRule
 from outlast.checkers.causes.symptoms import symptoms_of
 from outlast.checkers.definition import definition_of
 from outlast.history.history import History
@@ -20,11 +21,11 @@ class _Directions:
     raised: set[str] = field(default_factory=set)
     lowered: set[str] = field(default_factory=set)
 
-    def opposes(self, advice: _Advice) -> bool:
+    def opposes(self, advice: RemedyPart) -> bool:
         """Return whether a piece of advice moves one of them the other way."""
         return not (self.raised.isdisjoint(advice.lowers) and self.lowered.isdisjoint(advice.raises))
 
-    def adopt(self, advice: _Advice) -> None:
+    def adopt(self, advice: RemedyPart) -> None:
         """Note how a piece of advice moves its settings, unless it is left out."""
         if not self.opposes(advice):
             self.raised.update(advice.raises)
@@ -63,7 +64,7 @@ def _is_unwanted_failover(finding: Finding) -> bool:
     return definition_of(finding.name).symptom == "failover" and not finding.limit
 
 
-def _advice_for(finding: Finding, rules: Sequence[CauseRule], history: History) -> list[_Advice]:
+def _advice_for(finding: Finding, rules: Sequence[CauseRule], history: History) -> list[RemedyPart]:
     """Return all the advice that a finding's cause has for its symptoms. Several rules may share an ID."""
     named = [rule for rule in rules if finding.cause and rule.id == finding.cause.rule]
     if not named:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.checkers.causes.rules import _Advice
+from outlast.checkers.causes._rule_parts import RemedyPart
 from outlast.history.wording import joined
 
 _UNIT_S: Final = {"": 1, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
@@ -28,7 +28,7 @@ def has_settings(wanted: Mapping[str, re.Pattern[str]], settings: Mapping[str, s
 
 
 def remedy_text(
-    remedy: str | Sequence[_Advice] | None, settings: Mapping[str, str], *, is_complete: bool
+    remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], *, is_complete: bool
 ) -> str | None:
     """Return the advice that the cluster does not follow yet, or None.
 
@@ -46,7 +46,7 @@ def remedy_text(
 
 
 def risk_text(
-    remedy: str | Sequence[_Advice] | None, settings: Mapping[str, str], *, is_complete: bool
+    remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], *, is_complete: bool
 ) -> str | None:
     """Return the risks of the advice that ``remedy_text`` gives, or None."""
     if remedy is None or isinstance(remedy, str):
@@ -58,7 +58,7 @@ def risk_text(
 
 
 def moves_of(
-    remedy: str | Sequence[_Advice] | None, settings: Mapping[str, str], *, is_complete: bool
+    remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], *, is_complete: bool
 ) -> dict[str, str]:
     """Return the direction in which the advice that ``remedy_text`` gives moves each setting."""
     if remedy is None or isinstance(remedy, str):
@@ -69,8 +69,8 @@ def moves_of(
 
 
 def _applicable(
-    remedy: Sequence[_Advice], settings: Mapping[str, str], *, is_complete: bool
-) -> tuple[list[_Advice], str]:
+    remedy: Sequence[RemedyPart], settings: Mapping[str, str], *, is_complete: bool
+) -> tuple[list[RemedyPart], str]:
     pieces, caveat = [], ""
     for advice in remedy:
         values = {key: value_of(key, settings) for key in (*advice.settings, *advice.unless)}

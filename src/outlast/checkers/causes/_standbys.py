@@ -7,10 +7,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from outlast.checkers.causes._evidence import StandbyReason
+from outlast.checkers.causes._rule_parts import StandbyRule
 from outlast.checkers.causes._search import LogSearch, quoted_lines
 from outlast.checkers.causes._settings import has_settings
-from outlast.checkers.causes.cause import Cause, _StandbyReason
-from outlast.checkers.causes.rules import LinePattern, _StandbyRule
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.causes.rules import LinePattern
 from outlast.checkers.causes.symptoms import Symptom
 from outlast.history.history import History
 from outlast.history.wording import joined
@@ -20,8 +22,8 @@ UNKNOWN: Final = "unknown"
 
 
 def standby_reasons(
-    search: LogSearch, rules: Sequence[_StandbyRule], detection: LinePattern | None, history: History
-) -> tuple[_StandbyReason, ...]:
+    search: LogSearch, rules: Sequence[StandbyRule], detection: LinePattern | None, history: History
+) -> tuple[StandbyReason, ...]:
     """Return a reason for each standby, or () if a failover happened or none was called for.
 
     Args:
@@ -49,18 +51,18 @@ def standby_reasons(
     return tuple(reasons) if was_due or any(reason.rule != UNKNOWN for reason in reasons) else ()
 
 
-def fits_reasons(wanted: Sequence[str], reasons: Sequence[_StandbyReason]) -> bool:
+def fits_reasons(wanted: Sequence[str], reasons: Sequence[StandbyReason]) -> bool:
     """Return whether the standbys' reasons meet the ``standbys`` condition of a cause rule."""
     found = {reason.rule for reason in reasons}
     return not wanted or (wanted[0] in found and found.issubset(wanted))
 
 
-def are_known(reasons: Sequence[_StandbyReason]) -> bool:
+def are_known(reasons: Sequence[StandbyReason]) -> bool:
     """Return whether there are standbys, and each has a known reason."""
     return bool(reasons) and all(reason.rule != UNKNOWN for reason in reasons)
 
 
-def with_reasons(cause: Cause, reasons: tuple[_StandbyReason, ...], rules: Sequence[_StandbyRule]) -> Cause:
+def with_reasons(cause: Cause, reasons: tuple[StandbyReason, ...], rules: Sequence[StandbyRule]) -> Cause:
     """Add the standbys' reasons to a cause, and their remedies unless it has its own."""
     cause = replace(cause, standbys=reasons)
     remedies, risks = [], []
@@ -100,16 +102,16 @@ def _late_roles(period: Symptom, history: History) -> dict[str, list[str]]:
 
 
 def _reason(
-    search: LogSearch, rules: Sequence[_StandbyRule], history: History, *, is_down: bool
-) -> _StandbyReason:
+    search: LogSearch, rules: Sequence[StandbyRule], history: History, *, is_down: bool
+) -> StandbyReason:
     node = search.symptom.node
     if is_down:
-        return _StandbyReason(node, DOWN, f"{node} was not promoted, because it was down or did not respond.")
+        return StandbyReason(node, DOWN, f"{node} was not promoted, because it was down or did not respond.")
     for rule in rules:
         if has_settings(rule.settings, search.settings) and (
             matched := search.matched(rule.when, rule.unless)
         ):
             proof, values = matched
             sentence = f"{node} was not promoted, because {rule.reason.format_map(values)}."
-            return _StandbyReason(node, rule.id, sentence, quoted_lines(proof, history))
-    return _StandbyReason(node, UNKNOWN, f"Why {node} was not promoted is unknown.")
+            return StandbyReason(node, rule.id, sentence, quoted_lines(proof, history))
+    return StandbyReason(node, UNKNOWN, f"Why {node} was not promoted is unknown.")

@@ -6,31 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from outlast.checkers.causes._evidence import QuotedLine as QuotedLine
+from outlast.checkers.causes._evidence import StandbyReason
 from outlast.history.documents import Documented
 
 NOT_IDENTIFIED: Final = "cause not identified"
-
-
-@dataclass(frozen=True, slots=True)
-class QuotedLine:
-    """A log line that is quoted in a cause.
-
-    Attributes:
-        at_s: When it was logged, in seconds since the workload started.
-        times: How many lines differed from it only in their numbers, including itself. It was the first of
-            them.
-    """
-
-    at_s: float
-    node: str
-    log: str
-    text: str
-    times: int = 1
-
-    def __str__(self) -> str:
-        where = f"{self.log} on {self.node}" if self.node else self.log
-        repeats = f" ({self.times} times)" if self.times > 1 else ""
-        return f"{self.at_s:.1f} s  {where}: {self.text}{repeats}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,22 +24,6 @@ class SettingChange:
 
     settings: Mapping[str, object]
     cost: str
-
-
-@dataclass(frozen=True, slots=True)
-class _StandbyReason:
-    """Why one standby was not promoted.
-
-    Attributes:
-        rule: The ID of the reason, or ``unknown``.
-        sentence: The reason in one sentence that names the standby.
-        lines: The log lines that show it.
-    """
-
-    node: str
-    rule: str
-    sentence: str
-    lines: tuple[QuotedLine, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +55,7 @@ class Cause(Documented):
     change: SettingChange | None = None
     step: str | None = None
     risk: str | None = None
-    standbys: tuple[_StandbyReason, ...] = ()
+    standbys: tuple[StandbyReason, ...] = ()
     moves: Mapping[str, str] = field(default_factory=dict)
 
     def text_lines(self) -> list[str]:

@@ -12,11 +12,13 @@ import numpy as np
 
 from outlast.checkers.availability._connections import NEW_CONNECTIONS
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes._evidence import StandbyReason
+from outlast.checkers.causes._rule_parts import StandbyRule
 from outlast.checkers.causes._search import FINDING_LOG, TRAIL_NS, LogSearch, quoted_lines
 from outlast.checkers.causes._settings import has_settings, moves_of, remedy_text, risk_text, timer_s
 from outlast.checkers.causes._standbys import are_known, fits_reasons, standby_reasons, with_reasons
-from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, _StandbyReason
-from outlast.checkers.causes.rules import CauseRule, LinePattern, _StandbyRule
+from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause
+from outlast.checkers.causes.rules import CauseRule, LinePattern
 from outlast.checkers.causes.symptoms import Symptom, symptoms_of
 from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.durability.writes import seconds_in
@@ -66,7 +68,7 @@ class Diagnostician:
     advise: Callable[[Finding, CauseRule], Finding] | None = None
     steps: Mapping[str, LinePattern] = field(default_factory=dict)
     knows_settings: bool = True
-    standby_rules: Sequence[_StandbyRule] = ()
+    standby_rules: Sequence[StandbyRule] = ()
 
     def explained(self, finding: Finding, history: History) -> Finding:
         """Add the cause to a finding, unless it passed or its cause is already known to be the user's program."""
@@ -97,7 +99,7 @@ class Diagnostician:
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
         searches = self._searches(symptoms, finding, history)
-        reasons: tuple[_StandbyReason, ...] = ()
+        reasons: tuple[StandbyReason, ...] = ()
         if searches:
             reasons = standby_reasons(searches[0], self.standby_rules, self.steps.get("detection"), history)
         for rule in self.rules:

@@ -7,6 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar, Literal
 
+from outlast.checkers.causes._rule_parts import LinePattern as LinePattern
+from outlast.checkers.causes._rule_parts import RemedyPart, StandbyRule
+
 SymptomKind = Literal[
     "outage",
     "no-failover",
@@ -34,73 +37,6 @@ Fact = Literal[
     "stale-node-promoted",
 ]
 """What the probes of the nodes showed during a finding's period. ``symptoms.py`` defines each fact."""
-
-
-@dataclass(frozen=True, slots=True)
-class LinePattern:
-    """A pattern for the log lines that a rule searches for.
-
-    Attributes:
-        log: The name of a log. Outlast generates four logs itself: ``fault`` (a fault's name, parameters and
-            ``ending``, on each target), ``client`` (the errors of operations, and of new connections if the finding is
-            about them), ``processes`` (what PostgreSQL's processes are waiting for) and ``finding`` (the
-            finding's summary).
-        match: The regular expression to search for in each line. The rule's sentences can use its named
-            groups. A group named ``node`` must match the subject's name, possibly with underscores in place
-            of punctuation. A group named ``setting_NAME`` must match the value of that setting. A group whose
-            name starts with ``without_node`` is a list of names that must not include the subject's.
-        node: Whose log to search. The ``subject`` is the node that the finding is about, or the primary at
-            the start of the finding's period. ``other`` is any other member, and ``monitor``, ``dcs`` and
-            ``proxy`` are the members of that kind. ``all-standbys`` requires the line on every standby at the
-            same time. ``entry`` is the host of the clients' entry point, if there is only one.
-        at: When the line must appear: ``during`` the finding's period, at its ``start``, in its
-            ``first-quarter``, in its ``second-half``, at its ``end``, at any time up to its end
-            (``until-end``), in the seconds before a ``promotion``, or once a primary was ``serving`` again.
-            ``latest`` is for lines that log a change of state: only the last one before the period's end counts,
-            even if it precedes the workload.
-        lasting: Whether the line must repeat, or the fault must last, for at least a quarter of the period.
-        timer: Whether the time for which the line repeats, or the fault lasts, counts as the rule's
-            ``timer``.
-    """
-
-    __pydantic_config__: ClassVar = {"extra": "forbid"}
-
-    log: str
-    match: re.Pattern[str]
-    node: Literal["subject", "other", "all-standbys", "monitor", "dcs", "proxy", "entry", "any"] = "any"
-    at: Literal[
-        "during",
-        "start",
-        "first-quarter",
-        "second-half",
-        "end",
-        "until-end",
-        "promotion",
-        "serving",
-        "latest",
-    ] = "during"
-    lasting: bool = False
-    timer: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class _Advice:
-    """One part of a remedy. It is shown if all patterns in ``settings`` match and none in ``unless`` does.
-
-    Attributes:
-        risk: How following the advice can lose data or cause downtime, or ``none``.
-        raises: The settings that it raises and that other advice lowers. A report moves each in one direction only.
-        lowers: Likewise, the settings that it lowers.
-    """
-
-    __pydantic_config__: ClassVar = {"extra": "forbid"}
-
-    text: str
-    settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
-    unless: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
-    risk: str = ""
-    raises: tuple[str, ...] = ()
-    lowers: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,7 +83,7 @@ class CauseRule:
     quote: tuple[LinePattern, ...] = ()
     facts: tuple[Fact, ...] = ()
     settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
-    remedy: str | tuple[_Advice, ...] | None = None
+    remedy: str | tuple[RemedyPart, ...] | None = None
     permanent: bool = False
     permanent_after_s: float = 0.0
     fallback: bool = False
@@ -159,29 +95,6 @@ class CauseRule:
     def patterns(self) -> tuple[LinePattern, ...]:
         """All the line patterns that the rule uses."""
         return (*self.when, *self.unless, *self.quote)
-
-
-@dataclass(frozen=True, slots=True)
-class _StandbyRule:
-    """A rule that recognises why one standby was not promoted. That standby is the subject of its patterns.
-
-    Attributes:
-        id: The reason's name in JSON output.
-        reason: A clause that follows "was not promoted, because". It may use the named groups of ``when``.
-        when, unless, settings: As in ``CauseRule``.
-        remedy: What would let ``{node}`` be promoted. It is shown if the cause has no remedy of its own.
-        risk: How following the remedy can lose data or cause downtime.
-    """
-
-    __pydantic_config__: ClassVar = {"extra": "forbid"}
-
-    id: str
-    reason: str
-    when: tuple[LinePattern, ...]
-    unless: tuple[LinePattern, ...] = ()
-    settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
-    remedy: str = ""
-    risk: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,7 +111,7 @@ class CauseFile:
     __pydantic_config__: ClassVar = {"extra": "forbid"}
 
     rules: tuple[CauseRule, ...] = ()
-    remedies: Mapping[str, str | tuple[_Advice, ...]] = field(default_factory=dict)
+    remedies: Mapping[str, str | tuple[RemedyPart, ...]] = field(default_factory=dict)
     changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     steps: Mapping[Literal["detection", "election"], LinePattern] = field(default_factory=dict)
-    standbys: tuple[_StandbyRule, ...] = ()
+    standbys: tuple[StandbyRule, ...] = ()

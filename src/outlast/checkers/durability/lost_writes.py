@@ -7,6 +7,7 @@ from typing import ClassVar
 
 import numpy as np
 
+from outlast.checkers._terms import losses_by_path
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.lost_cause import CAUSES, LostCause
 from outlast.checkers.durability.writes import (
@@ -157,10 +158,6 @@ def _direct(history: History, lost: I64) -> int:
     return int(np.isin(history.ops.process[lost], history.ops.probes).sum())
 
 
-def _by_path(lost: float, direct: float) -> str:
-    return f"{lost - direct:,} through the route, {direct:,} on Outlast's direct connections to the nodes"
-
-
 def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cause: LostCause) -> str:
     if len(lost):
         first_s, last_s = _acked_between(history, lost)
@@ -169,7 +166,7 @@ def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cau
             f"{last_s:.1f} s)"
         )
         if history.ops.probes:
-            said += f"; {_by_path(len(lost), _direct(history, lost))}"
+            said += f"; {losses_by_path(len(lost), _direct(history, lost))}"
         said += f"; cause: {cause.counted(lost.tolist())}"
     else:
         said = f"all {acks:,} acknowledged writes are present"

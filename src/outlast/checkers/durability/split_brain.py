@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 import numpy as np
 
+from outlast.checkers._terms import CONCURRENT, split_brain_clause
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import (
     EVIDENCE_MAX,
@@ -25,8 +25,6 @@ from outlast.units import NS_PER_S
 
 _PAUSE_NS: Final = 2 * NS_PER_S
 """A node is considered to accept writes continuously if its acknowledgements are at most this far apart."""
-_CONCURRENT: Final = "concurrent"
-"""The key in the evidence details for whether two nodes' writes overlapped in time. Older releases did not set it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,9 +91,9 @@ class SplitBrain:
             )
             evidence.append(Evidence(message, (index, other), details))
         anomalies = {name: count for name, count in counts.items() if count}
-        kind = {_CONCURRENT: bool(overlaps or between) or _is_concurrent(history, acks, late)}
+        kind = {CONCURRENT: bool(overlaps or between) or _is_concurrent(history, acks, late)}
         evidence[:1] = [replace(first, details={**first.details, **kind}) for first in evidence[:1]]
-        summary = _summary(_split_brain_clause(anomalies, kind), len(late), value, len(shared), len(between))
+        summary = _summary(split_brain_clause(anomalies, kind), len(late), value, len(shared), len(between))
         if len(unnamed) and not failed:
             summary += f"; {plural(len(unnamed), 'write')} reported no timeline and could not be checked"
         return Finding(
@@ -279,14 +277,3 @@ def _shared_timelines(history: History, acks: I64) -> list[tuple[str, tuple[int,
             values = ", ".join(str(int(ops.value[index])) for index in indices)
             shared.append((f"{names} both acknowledged writes on timeline {number}: {values}", indices))
     return shared
-
-
-def _split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]) -> str:
-    """Return a clause that describes the split brain, from a finding's anomalies and its first evidence's details."""
-    if details.get(_CONCURRENT):
-        return "two nodes accepted writes"
-    if "two_writers" in anomalies:
-        return "a replaced primary accepted writes on an old timeline"
-    if "same_timeline" in anomalies:
-        return "two nodes accepted writes on the same timeline"
-    return "two nodes accepted writes"

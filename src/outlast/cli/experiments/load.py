@@ -28,7 +28,8 @@ from outlast.clusters import lookup
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
-from outlast.history.access import _counted_once, reads, without_probes, writes
+from outlast.history._masks import counted_once
+from outlast.history.access import reads, without_probes, writes
 from outlast.history.op import Outcome
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
@@ -151,7 +152,7 @@ async def load(workload: str, argv: Sequence[str], options: LoadOptions) -> int:
         print_json(report.to_document())
     else:
         ops = result.history.ops
-        done = without_probes(ops, reads(ops) | writes(ops)) & ops.outcome_is(Outcome.OK) & _counted_once(ops)
+        done = without_probes(ops, reads(ops) | writes(ops)) & ops.outcome_is(Outcome.OK) & counted_once(ops)
         count = int((done & (ops.complete_ns >= result.history.start_ns)).sum())
         rate = f"{count / options.duration:,.0f} successful operations per second"
         show_run(report, ("Throughput", f"{rate} over {options.duration:g} s"))

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
+from outlast.checkers._terms import split_brain_clause
 from outlast.checkers.availability._healing import HEALED_MEANWHILE, LATER_STEP
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.lost_cause import CAUSES
-from outlast.checkers.durability.split_brain import _split_brain_clause
 from outlast.experiments.assess import _after_healing
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.timeline import Document, timeline_of
@@ -349,7 +349,7 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
             )
         return lost
     if kind is FindingKind.TWO_WRITERS and value:
-        what = _split_brain_clause(
+        what = split_brain_clause(
             check["anomalies"], check["evidence"][0]["details"] if check["evidence"] else {}
         )
         return f"{what.capitalize()} for {value:.1f} s"

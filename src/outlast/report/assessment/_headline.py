@@ -7,8 +7,9 @@ from rich.console import Console
 from outlast.history.assessment import Assessment
 from outlast.report._review import counted
 from outlast.report._versions import unobserved_line, versions_line
+from outlast.report.assessment._labels import verdict_label
 from outlast.report.assessment.findings import by_severity, fails
-from outlast.report.assessment.summary import _verdict_label, answer, early_end
+from outlast.report.assessment.summary import answer, early_end
 from outlast.report.assessment.wording import sentence
 from outlast.report.lines import VERDICT_STYLES, WIDTH_MAX, Lines, Span
 
@@ -48,7 +49,7 @@ def print_early_verdict(console: Console, assessment: Assessment) -> None:
 
 
 def _label(assessment: Assessment) -> Span:
-    return f"{_verdict_label(assessment)}  ", VERDICT_STYLES[assessment.verdict]
+    return f"{verdict_label(assessment)}  ", VERDICT_STYLES[assessment.verdict]
 
 
 def _early_text(assessment: Assessment) -> str:

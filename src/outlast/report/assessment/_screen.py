@@ -18,15 +18,10 @@ from outlast.report.assessment._exceptions import (
     remaining_risks,
 )
 from outlast.report.assessment._headline import add_headline
+from outlast.report.assessment._labels import is_simulated
 from outlast.report.assessment._summary_table import add_summary_table
 from outlast.report.assessment._with_fix import change_text
-from outlast.report.assessment.findings import (
-    FindingEntry,
-    _is_simulated,
-    finding_entries,
-    is_intended_wait,
-    rerun_result,
-)
+from outlast.report.assessment.findings import FindingEntry, finding_entries, is_intended_wait, rerun_result
 from outlast.report.assessment.summary import untested_by_reason, unverified_advice
 from outlast.report.assessment.wording import count, listed, sentence
 from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
@@ -148,7 +143,7 @@ class SummaryScreen:
             for entry in self._entries
             if entry not in self._waiting
             and not entry.finding.remaining_risk
-            and not _is_simulated(entry.finding, self._assessment)
+            and not is_simulated(entry.finding, self._assessment)
         ]
         self._section("Confirmed findings", items)
         if items:
@@ -208,7 +203,7 @@ class SummaryScreen:
         items = [
             (_BULLET, f"{entry.title} ({entry.status}): {sentence(entry.finding.failure)}")
             for entry in self._entries
-            if _is_simulated(entry.finding, self._assessment)
+            if is_simulated(entry.finding, self._assessment)
         ]
         if not self._room.remarks:
             self._omit(len(items), "simulation finding")

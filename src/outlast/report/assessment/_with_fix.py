@@ -8,7 +8,7 @@ from typing import Final
 
 from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
-from outlast.report.assessment.findings import _TITLES
+from outlast.report.assessment._labels import FINDING_TITLES
 from outlast.report.assessment.recovery import RecoveryCell
 from outlast.report.assessment.wording import assignments, count, seconds
 
@@ -73,7 +73,7 @@ def other_problem(failure: TestedFailure) -> str:
         for kind in (*failure.fails_with, *failure.accepted_kinds)
         if kind not in (FindingKind.LOST_WRITES, FindingKind.SLOW_RECOVERY)
     )
-    return next((words.get(kind, _TITLES[kind].lower()) for kind in kinds), "")
+    return next((words.get(kind, FINDING_TITLES[kind].lower()) for kind in kinds), "")
 
 
 def counts_from_healing(failures: Iterable[TestedFailure]) -> bool:

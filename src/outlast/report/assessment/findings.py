@@ -4,20 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
 
 from outlast.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast.report.assessment._labels import FINDING_TITLES, is_simulated
 from outlast.report.assessment.wording import count, seconds, sentence
-
-_TITLES: Final = {
-    FindingKind.LOST_WRITES: "Data loss",
-    FindingKind.TWO_WRITERS: "Split brain",
-    FindingKind.NO_FAILOVER: "No failover",
-    FindingKind.NO_REJOIN: "A node does not rejoin",
-    FindingKind.FEATURE_LOST: "A feature stops working",
-    FindingKind.SLOW_RECOVERY: "Slow recovery",
-    FindingKind.NEEDLESS_FAILOVER: "Unnecessary demotion or failover",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +58,7 @@ def _title(finding: AssessedFinding) -> str:
         return "Writes wait for a standby"
     if finding.kind is FindingKind.SLOW_RECOVERY and not finding.outage_ended:
         return "No recovery within the limit"
-    return _TITLES[finding.kind]
+    return FINDING_TITLES[finding.kind]
 
 
 def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
@@ -106,14 +96,8 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
     return entries
 
 
-def _is_simulated(finding: AssessedFinding, assessment: Assessment) -> bool:
-    """Return whether a finding comes from the simulation or from a drill that it proposed."""
-    proposed = [failure.title for failure in assessment.tested if failure.origin == "simulation"]
-    return finding.status == "suspected" or (finding.accepted and finding.failure in proposed)
-
-
 def _why_accepted(finding: AssessedFinding, assessment: Assessment) -> str:
-    if _is_simulated(finding, assessment):
+    if is_simulated(finding, assessment):
         return "proposed by the simulation"
     return "remaining risk" if finding.remaining_risk else "accepted"
 

@@ -11,7 +11,8 @@ from outlast.history.assessment import Assessment
 from outlast.report._lab_differences import junit_properties
 from outlast.report._review import merged
 from outlast.report.assessment._exceptions import acceptance_notes
-from outlast.report.assessment.findings import FindingEntry, _is_simulated, finding_entries, rerun_result
+from outlast.report.assessment._labels import is_simulated
+from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import recovery_rows
 from outlast.report.assessment.summary import answer, early_end, started_at
 from outlast.report.assessment.wording import assignments
@@ -78,7 +79,7 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
     lines += [f"{label}: {text}" for label, text in details.items() if text]
     if finding.accepted:
         name += " (accepted)"
-    if finding.accepted_by_name or finding.remaining_risk or _is_simulated(finding, assessment):
+    if finding.accepted_by_name or finding.remaining_risk or is_simulated(finding, assessment):
         return _skipped("assess.findings", name, "\n".join(lines))  # it did not pass, but decides nothing
     return case_element("assess.findings", name, None, Verdict.FAIL if entry.fails else Verdict.PASS, lines)
 

@@ -7,6 +7,7 @@ from outlast.report._review import merged
 from outlast.report.assessment import _with_fix, recovery, summary, wording
 from outlast.report.assessment._before_after import before_after
 from outlast.report.assessment._exceptions import acceptance_notes, listed_failures
+from outlast.report.assessment._labels import verdict_label
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import finding_entries, rerun_result
 from outlast.report.assessment.timeline import draw_timeline
@@ -23,7 +24,7 @@ def html(assessment: Assessment) -> str:
         "assessment.html.j2",
         assessment=assessment,
         answer=summary.answer(assessment),
-        label=summary._verdict_label(assessment),
+        label=verdict_label(assessment),
         acceptance_notes=list(acceptance_notes(assessment)),
         early_end=summary.early_end(assessment),
         unverified_advice=summary.unverified_advice(assessment),

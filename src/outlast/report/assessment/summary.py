@@ -15,7 +15,8 @@ from outlast.report.assessment._exceptions import (
     longest_judged_s,
     remaining_risks,
 )
-from outlast.report.assessment.findings import _is_simulated, by_severity, fails, is_intended_wait
+from outlast.report.assessment._labels import is_simulated, tested_failures_passed
+from outlast.report.assessment.findings import by_severity, fails, is_intended_wait
 from outlast.report.assessment.wording import count, elapsed, listed, seconds
 
 _WHAT_HAPPENED: Final = {
@@ -42,17 +43,6 @@ def answer(assessment: Assessment) -> str:
     total = len(assessment.only) + len(assessment.not_selected)
     covered = sum(failure.name in assessment.only for failure in assessment.tested)
     return f"This covers only {covered} of the {total} failures. {_result(assessment)}"
-
-
-def _verdict_label(assessment: Assessment) -> str:
-    """Return the verdict for a reader, who must not take a pass of some failures for a pass of all."""
-    if _tested_failures_passed(assessment) and assessment.not_selected:
-        return "PARTIAL"
-    return assessment.verdict.upper()
-
-
-def _tested_failures_passed(assessment: Assessment) -> bool:
-    return (assessment.selected_verdict or assessment.verdict) == "pass"
 
 
 def _result(assessment: Assessment) -> str:
@@ -84,7 +74,7 @@ def _result(assessment: Assessment) -> str:
             "There is no verdict: this cluster has no automatic failover, so its downtime depends on your operator. "
             f"Add {ACCEPT_OPTION} to get a verdict with the simulated one."
         )
-    if not _tested_failures_passed(assessment):
+    if not tested_failures_passed(assessment):
         tested = count(len(listed_failures(assessment)), "tested failure")
         return (
             f"There is no verdict: the results of {tested} are not enough to assess this configuration.{also}"
@@ -111,7 +101,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
     allowed = [
         finding
         for finding in assessment.findings
-        if finding.accepted and not finding.accepted_by_name and not _is_simulated(finding, assessment)
+        if finding.accepted and not finding.accepted_by_name and not is_simulated(finding, assessment)
     ]
     if any(finding.kind is FindingKind.LOST_WRITES for finding in allowed):
         qualifiers.append("data loss that your RPO accepts")
@@ -130,7 +120,7 @@ def _remarks(assessment: Assessment) -> Iterator[str]:
     """Yield the clauses on what does not decide the verdict."""
     if warnings := counted(assessment.review, "warning"):
         yield f"the review found {warnings}"
-    simulated = [finding for finding in assessment.findings if _is_simulated(finding, assessment)]
+    simulated = [finding for finding in assessment.findings if is_simulated(finding, assessment)]
     if confirmed := [finding for finding in by_severity(simulated) if finding.status == "confirmed"]:
         yield f"in a drill that the simulation proposed, it {_all_that_happened(confirmed)}"
     if suspected := len(simulated) - len(confirmed):

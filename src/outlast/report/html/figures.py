@@ -10,15 +10,10 @@ from outlast.checkers.availability.outage import Gap
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.wording import percent_beside, rounded_seconds
+from outlast.report._figures import AVAILABILITY_OF, UNTIL_PROMOTED
 from outlast.report.findings import CheckResult
-from outlast.report.run_report import _AVAILABILITY_OF, RunReport
-from outlast.report.summary import (
-    _UNTIL_PROMOTED,
-    OUTAGE_PHASES,
-    Statement,
-    summarize,
-    was_detected_before_outage,
-)
+from outlast.report.run_report import RunReport
+from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
 """The checks behind the three main figures."""
@@ -109,7 +104,7 @@ def _secondary(run: RunReport) -> Iterator[Figure]:
         check = run.check("availability")
         limit = check.limit if check and isinstance(check.limit, float) else 0.0
         text = percent_beside(run.availability, limit)
-        counted = f"{_AVAILABILITY_OF}. In the whole run, {counted}"
+        counted = f"{AVAILABILITY_OF}. In the whole run, {counted}"
         yield Figure(
             "availability", "Availability", run.availability, text, "", counted, verdict=_verdict(check)
         )
@@ -184,7 +179,7 @@ def _parts(gap: Gap, widest_s: float) -> tuple[OutagePart, ...]:
     if gap.detect_s is None:
         return ()
     if gap.promote_s is None:
-        parts = [part("detect", gap.detect_s, _PARTS["promote"], _UNTIL_PROMOTED)]
+        parts = [part("detect", gap.detect_s, _PARTS["promote"], UNTIL_PROMOTED)]
     else:
         parts = [part("detect", gap.detect_s), part("promote", gap.promote_s)]
     rest_s = gap.seconds - sum(part.seconds for part in parts)

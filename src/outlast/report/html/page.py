@@ -22,6 +22,7 @@ from outlast.checkers.causes.cause import Cause
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.split_brain import two_writers
 from outlast.checkers.durability.writes import seconds_in
+from outlast.history._config_folder import configuration_folder
 from outlast.history._lab_differences import described
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
@@ -44,7 +45,6 @@ from outlast.report.html.pictures import (
     op_row,
 )
 from outlast.report.html.series import op_times
-from outlast.report.run_details import _configuration_folder
 from outlast.report.run_report import run_report
 from outlast.report.summary import summarize
 
@@ -138,7 +138,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         "report.html.j2",
         run=run,
         document=document,
-        configuration=_configuration_folder(str(folder)),
+        configuration=configuration_folder(str(folder)),
         summary=summarize(run),
         excerpts=_excerpts(history),
         figures=figures(run),

@@ -1,0 +1,43 @@
+"""The evidence in a cause: quoted log lines, and why each standby was not promoted."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class QuotedLine:
+    """A log line that is quoted in a cause.
+
+    Attributes:
+        at_s: When it was logged, in seconds since the workload started.
+        times: How many lines differed from it only in their numbers, including itself. It was the first of
+            them.
+    """
+
+    at_s: float
+    node: str
+    log: str
+    text: str
+    times: int = 1
+
+    def __str__(self) -> str:
+        where = f"{self.log} on {self.node}" if self.node else self.log
+        repeats = f" ({self.times} times)" if self.times > 1 else ""
+        return f"{self.at_s:.1f} s  {where}: {self.text}{repeats}"
+
+
+@dataclass(frozen=True, slots=True)
+class StandbyReason:
+    """Why one standby was not promoted.
+
+    Attributes:
+        rule: The ID of the reason, or ``unknown``.
+        sentence: The reason in one sentence that names the standby.
+        lines: The log lines that show it.
+    """
+
+    node: str
+    rule: str
+    sentence: str
+    lines: tuple[QuotedLine, ...] = ()

@@ -1,0 +1,26 @@
+"""Selects operations by their function, so that a report counts only a program's real work, and counts it once."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+
+from outlast.history._programs import commit_function
+from outlast.history.op import Mask, Ops
+
+BOOKKEEPING_FUNCTIONS: Final = ("command-started", "command-ended")
+"""Functions that record events of a user's program. They are not sent to the database."""
+
+
+def counted_once(ops: Ops) -> Mask:
+    """Return the mask of all operations, except the observed commits of a program that reports its own operations."""
+    return ~with_function(
+        ops,
+        *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),
+    )
+
+
+def with_function(ops: Ops, *functions: str) -> Mask:
+    """Return the mask of operations that have one of these functions. O(n)."""
+    return np.isin(ops.f, [code for code, name in enumerate(ops.f_names) if name in functions])

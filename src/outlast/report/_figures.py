@@ -1,0 +1,17 @@
+"""How all reports read and label the figures of a run."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.history.history import JSON
+
+Number = int | float
+
+UNTIL_PROMOTED: Final = "detection and promotion"
+AVAILABILITY_OF: Final = "of the application's operations from 0 s on succeeded and were not lost"
+
+
+def as_number(value: JSON) -> Number | None:
+    """Return a stored value if it is a number, or None. A bool is not a number."""
+    return value if isinstance(value, int | float) and not isinstance(value, bool) else None

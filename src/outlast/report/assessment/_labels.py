@@ -1,0 +1,34 @@
+"""Classifies and labels an assessment's findings and its verdict, in the same way for every report."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
+
+FINDING_TITLES: Final = {
+    FindingKind.LOST_WRITES: "Data loss",
+    FindingKind.TWO_WRITERS: "Split brain",
+    FindingKind.NO_FAILOVER: "No failover",
+    FindingKind.NO_REJOIN: "A node does not rejoin",
+    FindingKind.FEATURE_LOST: "A feature stops working",
+    FindingKind.SLOW_RECOVERY: "Slow recovery",
+    FindingKind.NEEDLESS_FAILOVER: "Unnecessary demotion or failover",
+}
+
+
+def is_simulated(finding: AssessedFinding, assessment: Assessment) -> bool:
+    """Return whether a finding comes from the simulation or from a drill that it proposed."""
+    proposed = [failure.title for failure in assessment.tested if failure.origin == "simulation"]
+    return finding.status == "suspected" or (finding.accepted and finding.failure in proposed)
+
+
+def verdict_label(assessment: Assessment) -> str:
+    """Return the verdict for a reader, who must not take a pass of some failures for a pass of all."""
+    if tested_failures_passed(assessment) and assessment.not_selected:
+        return "PARTIAL"
+    return assessment.verdict.upper()
+
+
+def tested_failures_passed(assessment: Assessment) -> bool:
+    return (assessment.selected_verdict or assessment.verdict) == "pass"
