@@ -8,7 +8,7 @@ points are read only for a listing or for a name that no built-in plugin has, so
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields
 from functools import cache
@@ -360,18 +360,3 @@ def warn_once(line: str) -> None:
     import logging  # imported late, because workload processes do not need it
 
     logging.getLogger(ENTRY_POINT_GROUP).warning("warning: %s", line)
-
-
-def _stub_exports(module: str, file: str) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
-    """Return a module's ``__getattr__`` and ``__dir__``, which lazily export the names that its stub imports."""
-    lines = Path(file).with_suffix(".pyi").read_text(encoding="utf-8").splitlines()
-    homes = {line.split()[3]: line.split()[1] for line in lines if line.startswith("from ")}
-
-    def find(name: str) -> object:
-        if name == "__all__":
-            return list(homes)
-        if name not in homes:
-            raise AttributeError(f"module {module!r} has no attribute {name!r}")
-        return getattr(__import__(homes[name], fromlist=[name]), name)  # the name may be a submodule
-
-    return find, lambda: sorted(homes)

@@ -4,6 +4,6 @@
 ``from outlast.sdk import Plugin`` costs no more than the registry.
 """
 
-from outlast.registry import _stub_exports
+from outlast._stubs import stub_exports
 
-__getattr__, __dir__ = _stub_exports(__name__, __file__)
+__getattr__, __dir__ = stub_exports(__name__, __file__)

@@ -45,9 +45,9 @@ def test_an_unknown_name_is_an_import_error() -> None:
 
 def test_importing_plugin_loads_only_the_registry() -> None:
     code = "import sys, outlast.registry; old = {*sys.modules}; from outlast.sdk import Plugin\n"
-    code += "print({*sys.modules} - old)"
+    code += "print(*sorted({*sys.modules} - old))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "{'outlast.sdk'}"
+    assert done.stdout.strip() == "outlast._stubs outlast.sdk"
 
 
 def test_the_example_imports_only_the_sdk_and_the_kit() -> None:

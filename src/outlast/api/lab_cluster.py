@@ -25,8 +25,9 @@ from outlast.checkers.definition import LIMITS
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
+from outlast.clusters._restart import start_on_request
 from outlast.clusters.removal import take_down
-from outlast.clusters.service_registry import _start_on_request, log_files, with_services
+from outlast.clusters.service_registry import log_files, with_services
 from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
 from outlast.config.target_lists import join_targets
 from outlast.errors import ClusterError, ConfigError, FaultError, UnavailableError
@@ -326,7 +327,7 @@ class OwnCluster(ClusterHandle):
             for member in self.spec.members():
                 host = self.running.lab.hosts.get(member.name)
                 if host is not None and host.is_on:
-                    await _start_on_request(self.running, member.name)
+                    await start_on_request(self.running, member.name)
             await wait_until_ready(self.running, self.limits.ready_s)
 
         self._runner.run(mend())

@@ -26,7 +26,7 @@ os.environ["OPENBLAS_NUM_THREADS"] = "1"  # before numpy is imported: a process 
 
 from outlast import timeout_scaling
 from outlast._polling import SAVES_CPU
-from outlast.cli.campaign_worker import _exit_on_sigterm, _removed_at_exit
+from outlast.cli._worker_exit import exit_on_sigterm, removed_at_exit
 from outlast.cli.main import run
 from outlast.errors import ClusterError
 from outlast.hosts.agent.serve import detach, run_to_exit
@@ -72,7 +72,7 @@ def _run(folder: str, streams: list[int], server: int) -> NoReturn:
     SAVES_CPU.set(True)
     lab, channel = HandedLab(), socket.socket(fileno=commands)
     channel.setblocking(True)
-    with _removed_at_exit(lab):
+    with removed_at_exit(lab):
         sys.exit(_run_commands(channel, lab))
 
 
@@ -84,7 +84,7 @@ def _run_commands(channel: socket.socket, lab: HandedLab) -> int:
         START_COPY.set(StartCopy(Path(copy)) if copy else None)
         timeout_scaling.factor.cache_clear()  # the machine may have become busier
         code = run(["-q", *words, "--json"])
-        _exit_on_sigterm()  # the run's event loop has reset the handler
+        exit_on_sigterm()  # the run's event loop has reset the handler
         if code != 0:
             return code
         try:

@@ -7,14 +7,11 @@ a run that does not pass, at the end of its input, and on SIGTERM.
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import json
-import signal
 import sys
-from collections.abc import Iterator
 
 from outlast import timeout_scaling
+from outlast.cli._worker_exit import exit_on_sigterm, removed_at_exit
 from outlast.cli.main import run
 from outlast.run.kept_lab import KEPT_LAB, KeptLab
 
@@ -27,38 +24,17 @@ def serve(kept: KeptLab) -> None:
         kept.is_reused = False
         timeout_scaling.factor.cache_clear()  # the machine may have become busier
         code = run(["-q", *asked["words"], "--json"])
-        _exit_on_sigterm()  # the run's event loop has reset the handler
+        exit_on_sigterm()  # the run's event loop has reset the handler
         sys.stdout.write(json.dumps({"exit": code, "reused": kept.is_reused}) + "\n")
         sys.stdout.flush()
         if code != 0:
             return
 
 
-def _exit_on_sigterm() -> None:
-    def stop(_number: int, _frame: object) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        sys.exit(1)
-
-    signal.signal(signal.SIGTERM, stop)
-
-
-@contextlib.contextmanager
-def _removed_at_exit(kept: KeptLab) -> Iterator[None]:
-    """Remove the lab when the block ends, which it also does on SIGTERM."""
-    _exit_on_sigterm()
-    try:
-        yield
-    finally:
-        try:
-            signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        finally:  # a killed campaign closes stdin and sends SIGTERM at the same moment
-            asyncio.run(kept.drop())
-
-
 def main() -> None:
     """Serve requests, and always remove the lab afterwards."""
     kept = KeptLab()
-    with _removed_at_exit(kept):
+    with removed_at_exit(kept):
         serve(kept)
 
 

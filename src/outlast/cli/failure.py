@@ -48,14 +48,17 @@ class CommandFailure:
     hint: str | None = None
 
 
+def _has_own_kind(error_class: type) -> bool:
+    """Return whether the output names this class. An internal error class is reported as its base class."""
+    return not error_class.__name__.startswith("_") and bool(vars(error_class).get("_has_own_kind", True))
+
+
 def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
     """Return the user-facing description of an error, and the exit code."""
     if isinstance(error, click.ClickException):
         return _usage(error), USAGE
     if isinstance(error, OutlastError):
-        public = next(
-            error_class for error_class in type(error).__mro__ if not error_class.__name__.startswith("_")
-        )
+        public = next(filter(_has_own_kind, type(error).__mro__))
         kind = public.__name__.removesuffix("Error").lower()
         file, key, line = (getattr(error, name, None) for name in ("file", "key", "line"))
         return CommandFailure(kind, error.message, file, key, line, error.hint), error.exit_code

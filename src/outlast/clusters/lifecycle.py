@@ -25,14 +25,15 @@ from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
+from outlast.hosts._program_folders import hidden_folders
 from outlast.hosts.base import Ability, Lab
 from outlast.hosts.certificates import Authority
-from outlast.hosts.code_folders import _hidden_folders
 from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
 from outlast.systems import credentials
-from outlast.systems.base import Cluster, Progress, _SkippedStep
+from outlast.systems._startup import SkippedStep
+from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES
@@ -136,7 +137,7 @@ def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabP
         volumes=[volume for node in nodes for volume in kind.volumes(spec, node).values()],
         ports=ports,
         image=spec.image,
-        visible=[*build_folders(spec), *_hidden_folders()],
+        visible=[*build_folders(spec), *hidden_folders()],
         container_names=spec.container_names,
     )
 
@@ -180,7 +181,7 @@ def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
     for name, port in spec.ports.items():
         if name not in offered:
             progress(
-                _SkippedStep(f"port {port} is not published: {name} is not a port that {spec.system} offers")
+                SkippedStep(f"port {port} is not published: {name} is not a port that {spec.system} offers")
             )
 
 

@@ -14,8 +14,9 @@ from typing import Final
 
 from pydantic import ValidationError
 
+from outlast.clusters._restart import restart_member
 from outlast.clusters.lookup import keep_spec
-from outlast.clusters.service_registry import process_names, refresh_services, restart_member
+from outlast.clusters.service_registry import process_names, refresh_services
 from outlast.clusters.zone_links import apply_links
 from outlast.config.cluster import ClusterSpec, NodeSpec, Role, with_node
 from outlast.errors import ClusterError, ConfigError, UnavailableError

@@ -4,29 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import signal
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import ClusterError, OutlastError, UnavailableError
+from outlast.errors import OutlastError, UnavailableError
 from outlast.hosts.base import Lab
-from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
-from outlast.systems.base import (
-    Cluster,
-    ClusterView,
-    HasLogs,
-    Killable,
-    NodeView,
-    Progress,
-    Role,
-    _SkippedStep,
-)
+from outlast.moved import moved_names
+from outlast.systems._startup import SkippedStep
+from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Refreshable, Service
-from outlast.systems.wait import wait_for
 
 PORTS_TRIED: Final = 100
 STOP_TIMEOUT_S: Final = 20.0
@@ -91,7 +81,7 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
     # Start them in order, because a service may forward connections to an earlier one.
     for service in cluster.spec.services:
         if reason := absence_reason(cluster.spec, service):
-            progress(_SkippedStep(f"skipping {service.name}: {reason}"))
+            progress(SkippedStep(f"skipping {service.name}: {reason}"))
             continue
         if (kind := find_service(service.kind)) is None:
             continue
@@ -133,50 +123,6 @@ async def start_member(cluster: Cluster, name: str) -> None:
     else:
         service, kind = entry
         await kind.start(cluster, service)
-
-
-async def _start_on_request(cluster: Cluster, name: str) -> None:
-    """Start a member because the user asks for that, even if the cluster itself has stopped it."""
-    await (
-        cluster.start_services(name) if isinstance(cluster, HasSealedHosts) else start_member(cluster, name)
-    )
-
-
-async def restart_member(cluster: Cluster, name: str) -> None:
-    """Stop a member's processes cleanly, start them again, and wait until the member is healthy.
-
-    Processes that do not exit in time are killed. This is for services, and for members that do not run the
-    database.
-
-    Raises:
-        ClusterError: The member did not come back.
-    """
-    host = cluster.lab.hosts[name]
-
-    async def running() -> list[int]:
-        pids_by_process = [
-            await process_ids(cluster, name, process) for process in process_names(cluster, name)
-        ]
-        return [pid for pids in pids_by_process for pid in pids]
-
-    async def runs() -> str:
-        return f"processes still running: {len(left)}" if (left := await running()) else ""
-
-    if isinstance(cluster, HasSealedHosts):
-        await cluster.stop_services(name, SHUTDOWN_S)
-    await host.signal(signal.SIGTERM, pids=await running())
-    try:
-        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
-    except ClusterError:
-        await host.signal(signal.SIGKILL, pids=await running())
-        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
-    await _start_on_request(cluster, name)
-
-    async def ill() -> str:
-        shown = (await with_services(cluster)).node(name)
-        return "" if shown.healthy else f"its state is {shown.state}"
-
-    await wait_for(ill, HEALTHY_TIMEOUT_S, f"{name} to become healthy")
 
 
 def process_names(cluster: Cluster, name: str) -> tuple[str, ...]:
@@ -273,3 +219,7 @@ def watcher_addresses(cluster: Cluster) -> list[str]:
                 SERVICES[service.kind].page_line(cluster, service, f"http://127.0.0.1:{port.port}{path}")
             )
     return lines
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -21,6 +21,7 @@ from pydantic import (
 from pydantic.dataclasses import dataclass
 from pydantic.json_schema import SkipJsonSchema
 
+from outlast.config._entry_host import ENTRY_HOST
 from outlast.config.choices import OFFLINE
 from outlast.config.choices import RouteName as RouteName
 from outlast.config.cluster import ClusterSpec
@@ -50,7 +51,6 @@ from outlast.units import parse_duration_s
 WATCHDOG_LEADER = "watchdog-leader"
 WATCHDOG_STANDBY = "watchdog-standby"
 """These two targets select a balancer whose watchdog state has the same name."""
-_ENTRY_HOST = "entry-host"
 
 SYMBOLIC_TARGETS = (
     "primary",
@@ -66,7 +66,7 @@ SYMBOLIC_TARGETS = (
     "monitor",
     WATCHDOG_LEADER,
     WATCHDOG_STANDBY,
-    _ENTRY_HOST,
+    ENTRY_HOST,
     "client",
 )
 """Targets that select hosts by their role at the time of the step. Other targets name a node, a zone or a link."""

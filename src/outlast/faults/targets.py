@@ -7,7 +7,8 @@ from collections.abc import Mapping
 
 from outlast.clusters.zone_links import zone_hosts
 from outlast.config import SYMBOLIC_TARGETS
-from outlast.config.drill import _ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
@@ -73,7 +74,7 @@ async def _resolve_one(
                 await cluster.dcs_leader() if isinstance(cluster, HasConsensus | HasSealedHosts) else None
             )
             return _some((leader,) if leader else (), target)
-    if target == _ENTRY_HOST:
+    if target == ENTRY_HOST:
         holder = await cluster.entry_host() if isinstance(cluster, HasEntryHost) else None
         return _some((holder,) if holder else (), target)
     view = await cluster.view()

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.drill import _ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.faults.base import Fault
 from outlast.faults.scope import Scope
 
@@ -26,7 +27,7 @@ SYMBOLIC: Final[Mapping[str, tuple[Scope, str]]] = {
     "monitor": (Scope.MONITOR, "the pg_auto_failover monitor"),
     WATCHDOG_LEADER: (Scope.SERVICE, "the balancer that is the watchdog leader"),
     WATCHDOG_STANDBY: (Scope.SERVICE, "a balancer that is a watchdog standby"),
-    _ENTRY_HOST: (
+    ENTRY_HOST: (
         Scope.SERVICE,
         "the host that has the clients' address now, where your files run as written or the hosts are attached",
     ),

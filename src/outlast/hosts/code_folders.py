@@ -5,44 +5,11 @@ A lab hides the machine's /tmp, and a container sees only the directories that a
 
 from __future__ import annotations
 
-import os
 import sys
-from contextvars import ContextVar
 from pathlib import Path
 
 import outlast
-from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.registry import installed_plugins
-
-_PROGRAM_PATHS: ContextVar[tuple[str, ...]] = ContextVar("program_paths", default=())
-"""Paths that the user's program may need inside new labs. Entries that are not existing paths are ignored."""
-
-
-def _program_folders() -> list[Path]:
-    """Return the directories to mount into a container for the user's program.
-
-    For a bin, sbin or shims directory, its parent (the installation prefix) is returned instead.
-    """
-    found = [Path(path).resolve() for path in _PROGRAM_PATHS.get() if os.access(path, os.F_OK)]
-    folders = (path if path.is_dir() else path.parent for path in found)
-    prefixes = {path.parent if path.name in ("bin", "sbin", "shims") else path for path in folders}
-    return [
-        path
-        for path in prefixes
-        if len(path.parts) > 2 and path.parts[1] not in ("usr", "etc", "dev", "proc", "sys", "run")
-    ]
-
-
-def _hidden_folders() -> tuple[str, ...]:
-    """Return the directories of the user's program, such as /tmp/shop, that a lab would otherwise hide."""
-    places = [
-        place
-        for path in _PROGRAM_PATHS.get()
-        if os.access(path, os.F_OK)
-        for place in (Path(path).absolute(), Path(path).resolve())
-    ]
-    tops = (top for place in places for top in (place, *place.parents) if str(top.parent) in PRIVATE_PLACES)
-    return tuple(sorted({str(top) for top in tops if top.is_dir() and not top.is_relative_to("/run")}))
 
 
 def code_folders() -> list[Path]:

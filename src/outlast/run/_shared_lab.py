@@ -16,7 +16,8 @@ from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.faults import journal
-from outlast.run.kept_lab import _TRACELESS, KeptLab, faults_of
+from outlast.faults._traits import TRACELESS
+from outlast.run.kept_lab import KeptLab, faults_of
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Cluster, Progress, Role
 from outlast.systems.registry import system
@@ -29,7 +30,7 @@ def may_hand_on_lab(drill: DrillSpec) -> bool:
     """Return whether a drill can leave nothing behind but another primary."""
     if any(entry.heal == "never" for entry in drill.timeline):
         return False
-    return all(kind.mechanism in _TRACELESS or kind.name in _MOVES for kind in faults_of(drill))
+    return all(kind.mechanism in TRACELESS or kind.name in _MOVES for kind in faults_of(drill))
 
 
 def needs_first_primary(drill: DrillSpec, spec: ClusterSpec) -> bool:

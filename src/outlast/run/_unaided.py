@@ -18,6 +18,7 @@ from outlast.clock import now_ns, seconds_between
 from outlast.history.history import FaultRecord
 from outlast.run.load import Load
 from outlast.run.overload_monitor import OwnWatch
+from outlast.run.plan import PlannedInjection
 from outlast.units import NS_PER_S
 
 PAST_LIMIT_S: Final = 2.0
@@ -90,3 +91,9 @@ class ClientRecovery:
         if late_s < 0 or self._watch is None:
             return late_s < 0
         return late_s < outage_grace_s(self._watch.lateness(), tuple(faults), since_ns, until_ns)
+
+
+def is_repeat_of(step: PlannedInjection, earlier: PlannedInjection) -> bool:
+    """Return whether ``step`` is the same fault on the same target, planned for after ``earlier`` is healed."""
+    is_same = (step.fault, step.on) == (earlier.fault, earlier.on)
+    return is_same and not isinstance(earlier.heal, str) and earlier.at_s + earlier.heal < step.at_s

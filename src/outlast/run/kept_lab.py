@@ -15,7 +15,8 @@ from outlast.clusters.removal import take_down
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.faults import journal
-from outlast.faults.base import Fault, Mechanism
+from outlast.faults._traits import TRACELESS
+from outlast.faults.base import Fault
 from outlast.faults.registry import fault
 from outlast.hosts.base import Lab
 from outlast.run.injections import OPERATIONS
@@ -29,16 +30,6 @@ RUNS_MAX: Final = 50
 _STEM_MAX: Final = 30
 _TOPOLOGY: Final = ("name", "nodes", "dcs", "services", "ports", "ports_if_free", "container_names")
 """Fields of a cluster that may name a node without treating it differently from the others."""
-_TRACELESS: Final = frozenset(
-    {
-        *(Mechanism.POWER, Mechanism.SIGNAL, Mechanism.CABLE),
-        *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
-    }
-)
-"""The mechanisms of faults that change no file, clock or resource limit.
-
-For any other fault, Outlast cannot verify that healing left nothing behind.
-"""
 
 
 def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | None:
@@ -46,7 +37,7 @@ def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | Non
     if obstacle := system(spec.system).reuse_obstacle(spec):
         return obstacle
     for kind in faults:
-        if kind.mechanism not in _TRACELESS and kind.name not in OPERATIONS:
+        if kind.mechanism not in TRACELESS and kind.name not in OPERATIONS:
             return f"{kind.name} may leave a lab permanently changed"
     return None
 

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 from outlast._polling import SAVES_CPU
 from outlast.clock import now_ns
@@ -31,7 +31,7 @@ from outlast.systems.safety import ConfinesLoad
 from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.workloads import WORKLOADS
 from outlast.workloads._programs import ProgramRun, RunsProgram
-from outlast.workloads.base import Companion, LoadContext, Workload, _ProbesConnections
+from outlast.workloads.base import Companion, LoadContext, Workload
 from outlast.workloads.config import CLIENT_HOST as CLIENT_HOST
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
 from outlast.workloads.traits import has_writes
@@ -41,6 +41,17 @@ STOP_MARGIN_S: Final = 10.0
 POLL_S: Final = 0.02
 PROBES_TIMEOUT_S: Final = 3.0
 USAGE_TIMEOUT_S: Final = 5.0
+
+
+@runtime_checkable
+class _ProbesConnections(Protocol):
+    """A workload whose worker can run the connection probe. A run has at most one such probe."""
+
+    async def _with_connection_probe(
+        self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
+    ) -> WorkerConfig:
+        """Prepare the probe, and return the first of ``writers`` with the probe enabled in its configuration."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)

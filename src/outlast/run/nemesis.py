@@ -19,6 +19,7 @@ from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.history.history import FaultRecord
+from outlast.run._unaided import is_repeat_of
 from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
@@ -153,7 +154,7 @@ class Nemesis(Injections):
         try:
             # Wait for overdue earlier repeats of this step. Otherwise, all of them would be injected at the
             # moment when their target comes back.
-            if earlier := [self._tasks[at] for at in self._overdue if _repeats(step, self._plan[at])]:
+            if earlier := [self._tasks[at] for at in self._overdue if is_repeat_of(step, self._plan[at])]:
                 await asyncio.wait(earlier)
             opened = await self.inject(
                 self._fault(step.fault),
@@ -259,12 +260,6 @@ class Nemesis(Injections):
         if primary := await new_primary(self._cluster, old, deadline, self._observed):
             self._say(f"{primary} has taken over")
             await asyncio.sleep(getattr(self._cluster, "_rerouting_s", 0))
-
-
-def _repeats(step: PlannedInjection, earlier: PlannedInjection) -> bool:
-    """Return whether ``step`` is the same fault on the same target, planned for after ``earlier`` is healed."""
-    is_same = (step.fault, step.on) == (earlier.fault, earlier.on)
-    return is_same and not isinstance(earlier.heal, str) and earlier.at_s + earlier.heal < step.at_s
 
 
 class _WatchesQueries(Protocol):

@@ -16,8 +16,8 @@ from outlast.config.stored import stored_cluster
 from outlast.config.traits import traits_of
 from outlast.history.assessment import FindingKind
 from outlast.history.store import RunDocument
+from outlast.systems._setting_values import normalized_value
 from outlast.systems.assessment import ObservedSymptom
-from outlast.systems.defaults import _meaning
 from outlast.systems.registry import SYSTEMS
 
 _NO_PRIMARY: Final = (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
@@ -73,7 +73,9 @@ def _advised(
 def _has(settings: Mapping[str, str], key: str, value: object) -> bool:
     """Return whether a key already has this value, both in the cluster file and in the program that it configures."""
     names = (key, key.replace(".parameters.", "."))
-    return {_meaning(settings[name]) for name in names if name in settings} == {_meaning(str(value))}
+    return {normalized_value(settings[name]) for name in names if name in settings} == {
+        normalized_value(str(value))
+    }
 
 
 def _symptoms(finding: Finding, rule: CauseRule, document: RunDocument) -> Iterator[ObservedSymptom]:

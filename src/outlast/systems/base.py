@@ -132,12 +132,6 @@ Progress = Callable[[str], None]
 """Receives a short line for each step of a long operation."""
 
 
-class _SkippedStep(str):
-    """A progress line about something that the lab does not start. Even a quiet command shows it."""
-
-    __slots__ = ()
-
-
 class Cluster(Protocol):
     """A running system on the hosts of a lab."""
 

@@ -6,7 +6,6 @@ import json
 import os
 import secrets
 from collections.abc import Iterable, Mapping
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -16,9 +15,6 @@ from outlast.hosts.agent import programs
 
 FILE: Final = "credentials.json"
 PASSFILE: Final = programs.PASSFILE
-
-_ONLY_OWN_CLIENTS: ContextVar[bool] = ContextVar("only_own_clients", default=False)
-"""Whether new labs have only generated passwords, and only Outlast's own clients will use them."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,21 +12,8 @@ from typing import Final
 
 from outlast._secrets import SECRET_NAME, redacted_value
 from outlast.history.differences import SettingDifference
+from outlast.systems._setting_values import normalized_value
 
-_SWITCHES: Final = {
-    **dict.fromkeys(("on", "true", "yes", "y"), 1.0),
-    **dict.fromkeys(("off", "false", "no", "n"), 0.0),
-}
-_MILLISECONDS: Final = {
-    "us": 0.001,
-    "ms": 1,
-    "s": 1000,
-    "m": 60_000,
-    "min": 60_000,
-    "h": 3_600_000,
-    "d": 86_400_000,
-}
-_UNITS: Final = {"": 1, **_MILLISECONDS, "kb": 2**10, "mb": 2**20, "gb": 2**30, "mib": 2**20, "gib": 2**30}
 _SECRET: Final = re.compile(rf"({SECRET_NAME}|conninfo)$", re.IGNORECASE)
 _SECTION_LINE: Final = re.compile(r"^(\S+) = '?(.*?)'?$", re.MULTILINE)
 
@@ -83,15 +70,7 @@ class RenderedSettings:
 
 def same_value(one: str, other: str) -> bool:
     """Return whether two values mean the same, as on and true do, or 2s and 2000 (ms)."""
-    return _meaning(one) == _meaning(other)
-
-
-def _meaning(value: str) -> float | str:
-    text = value.strip().lower()
-    amount = re.fullmatch(r"(-?[0-9]+(?:\.[0-9]+)?) ?([a-z]*)", text)
-    if amount and amount[2] in _UNITS:
-        return float(amount[1]) * _UNITS[amount[2]]
-    return _SWITCHES.get(text, text)
+    return normalized_value(one) == normalized_value(other)
 
 
 def assignments(text: str) -> dict[str, str]:

@@ -100,15 +100,6 @@ class ConfinesLoad(Protocol):
 
 
 @runtime_checkable
-class _NamesServers(Protocol):
-    """Has servers that Outlast did not configure, and gives clients their names and ports. See ``ConfinesLoad``."""
-
-    def confine(self, config: WorkerConfig) -> WorkerConfig: ...
-
-    def pinned_dsn(self, node: str) -> str: ...
-
-
-@runtime_checkable
 class ExaminesItself(Protocol):
     """Has read-only checks that replace those of ``outlast doctor --lab``, which assume a lab."""
 

@@ -333,16 +333,5 @@ def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, 
     return as_workload(workload).resolve(given)
 
 
-@runtime_checkable
-class _ProbesConnections(Protocol):
-    """A workload whose worker can run the connection probe. A run has at most one such probe."""
-
-    async def _with_connection_probe(
-        self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
-    ) -> WorkerConfig:
-        """Prepare the probe, and return the first of ``writers`` with the probe enabled in its configuration."""
-        ...
-
-
 if not TYPE_CHECKING:
     __getattr__ = moved_names(__name__)

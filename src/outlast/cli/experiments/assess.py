@@ -9,6 +9,7 @@ import click
 from click.core import ParameterSource
 
 from outlast.cli._differences import accept_option
+from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR
 from outlast.cli.experiments._assess_options import AssessOptions as AssessOptions
 from outlast.cli.experiments._review import (
@@ -29,7 +30,7 @@ from outlast.cli.options import (
     profile_option,
     seed_option,
 )
-from outlast.cli.output import _check_outputs, asynchronous, warn
+from outlast.cli.output import asynchronous, warn
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
@@ -215,7 +216,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     if options.allow and options.kubernetes is None:
         hint = "for an attached cluster, pass it to outlast attach"
         raise ConfigError("requires --kubernetes", key="--allow", hint=hint)
-    _check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
+    check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
     require_rules(options.ignore, "--ignore")
     if options.sarif_file:
         check_sarif_file(options.sarif_file, sources)

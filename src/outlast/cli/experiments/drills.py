@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +14,10 @@ import click
 
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
+from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR, OUT, Reporter
+from outlast.cli.experiments._drill_options import DrillOptions as DrillOptions
+from outlast.cli.experiments._drill_options import alerts_cluster, read_foreign
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
@@ -39,19 +42,18 @@ from outlast.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast.cli.output import EXIT_CODES, _check_outputs, asynchronous, print_json, say, write_file
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
 from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
+from outlast.config import ClusterSpec, DrillSpec, split_overrides
 from outlast.config.document import Document
 from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast.config.overrides import parse_override
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
+from outlast.experiments.drill_formats import format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
 from outlast.history.store import load_run
-from outlast.hosts.code_folders import _PROGRAM_PATHS
-from outlast.plugins.monitoring.services import with_monitoring
+from outlast.hosts._program_folders import PROGRAM_PATHS
 from outlast.report.junit import junit
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import CodeCheckReport
@@ -63,7 +65,7 @@ from outlast.run.kept_lab import KEPT_LAB
 from outlast.run.manual_drill import BY_HAND, by_hand_drill
 from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
-from outlast.systems.credentials import _ONLY_OWN_CLIENTS
+from outlast.systems._startup import ONLY_OWN_CLIENTS
 from outlast.workloads import WORKLOADS
 from outlast.workloads._programs import RunsProgram
 
@@ -135,28 +137,6 @@ def _with_program(
     first = [f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in settings.items()]
     # With the user's PATH unchanged, "python" is the one that the shell would run.
     return [*first, *overrides, *(["workload.command.env.PATH=$PATH"] if keeps_path else [])]
-
-
-@dataclass(frozen=True, slots=True)
-class DrillOptions(RunOptions):
-    """The options of ``drill``.
-
-    Attributes:
-        duration: The length of the workload, as the user wrote it.
-        rules_file: The user's Prometheus rule file, for the alerts drill.
-    """
-
-    duration: str | None = None
-    rules_file: str | None = None
-    dry_run: bool = False
-    tap: bool = False
-    setup: tuple[str, ...] = ()
-    html_file: str | None = None
-
-    @property
-    def is_for_people(self) -> bool:
-        """Whether stdout gets human-readable output instead of JSON or TAP."""
-        return not (self.as_json or self.tap)
 
 
 def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
@@ -242,7 +222,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     if options.html_file is not None and (options.dry_run or ALERTS in names):
         raise ConfigError(f"cannot be used with --dry-run or the {ALERTS} drill", key="--html")
     inputs = [name for name in (*names, options.system or "") if os.path.lexists(name)]
-    _check_outputs(inputs, options.html_file, options.junit_file)
+    check_outputs(inputs, options.html_file, options.junit_file)
     program = _given_program()
     if (program or options.setup) and any(name == ALERTS or format_of(name) for name in names):
         raise ConfigError(f"the {ALERTS} drill and test specifications cannot run your program")
@@ -321,24 +301,8 @@ def _located(error: ConfigError, drill: DrillSpec, document: Document) -> Config
     return kind(error.reason, file=place.file, line=place.line, key=key, hint=error.hint)
 
 
-def _read_foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[ForeignDrill]:
-    if any(format_of(name) != suffix for name in names):
-        raise ConfigError(
-            f"{suffix} files cannot be combined with other drills", hint="run them in a separate command"
-        )
-    programs = tuple(text for text in options.sets if text.startswith(("bin.", "version=")))
-    if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
-        options.seed, sets=programs
-    ):
-        hint = "the only supported options for this file type are --bin, --set version=N, --tap, --json and --junit"
-        raise ConfigError(
-            f"cannot apply these options, because a {suffix} file describes its own cluster", hint=hint
-        )
-    return [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
-
-
 async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[CodeCheckReport]:
-    runs = _read_foreign(names, suffix, options)
+    runs = read_foreign(names, suffix, options)
     reports = []
     for name, run in zip(names, runs, strict=True):
         with Reporter(f"drill {Path(name).stem}") as progress:
@@ -369,10 +333,6 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
     return 0
 
 
-def _alerts_cluster(options: RunOptions, overrides: Sequence[str]) -> ClusterSpec:
-    return with_monitoring(load_cluster(options.system or "patroni-3dcs", overrides))
-
-
 async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
     from outlast.cli.experiments.alerts import drill_alerts, print_alerts
     from outlast.plugins.monitoring.rule_file import read_rule_file
@@ -386,7 +346,7 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
     if options.lab is not None:
         lookup.open_lab(options.lab)  # rejects an attached cluster
     rules = None if options.rules_file is None else read_rule_file(options.rules_file)
-    spec = _alerts_cluster(options, overrides)
+    spec = alerts_cluster(options, overrides)
     with Reporter("drill alerts") as progress:
         report = await drill_alerts(spec, options.request((), progress, overrides), rules)
     if options.as_json:
@@ -404,13 +364,13 @@ async def _run(
     is_private &= all(
         service.kind in ("monitor", "witness") for service in spec.services
     )  # these are servers, not clients
-    _ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
+    ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     programs = [
         (kind, workload)
         for workload in drill.workloads()
         if isinstance(kind := WORKLOADS[workload.name], RunsProgram)
     ]
-    _PROGRAM_PATHS.set(tuple(path for kind, workload in programs for path in kind._program_paths(workload)))
+    PROGRAM_PATHS.set(tuple(path for kind, workload in programs for path in kind._program_paths(workload)))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

@@ -21,7 +21,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
 from outlast.clusters import lookup
-from outlast.clusters.service_registry import _start_on_request
+from outlast.clusters._restart import start_on_request
 from outlast.config.document import parse_value
 from outlast.config.target_lists import join_targets
 from outlast.errors import ConfigError, HostError
@@ -150,7 +150,7 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
             for member in cluster.spec.members():
                 host = cluster.lab.hosts.get(member.name)
                 if host is not None and host.is_on:
-                    await _start_on_request(cluster, member.name)
+                    await start_on_request(cluster, member.name)
             progress(f"waiting up to {scaled(wait):g} s for a healthy cluster")
             whole_s = round(await wait_until_ready(cluster, wait), 3)
     for failure in failed:

@@ -35,7 +35,8 @@ from outlast.errors import ConfigError
 from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES, no_containers
 from outlast.hosts.state import state_folder
 from outlast.report.literal import literal_text
-from outlast.systems.base import Cluster, ClusterView, Progress, Role, _SkippedStep
+from outlast.systems._startup import SkippedStep
+from outlast.systems.base import Cluster, ClusterView, Progress, Role
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -330,7 +331,7 @@ def _which(described: BalancerCluster, specs: Sequence[ClusterSpec], balancer: s
 
 def _teller(verbose: bool) -> Progress:
     def tell(message: str) -> None:
-        if verbose or isinstance(message, _SkippedStep):
+        if verbose or isinstance(message, SkippedStep):
             ERR.print(literal_text(f"   {message}"))
 
     return tell

@@ -16,7 +16,8 @@ from outlast.cli.output import asynchronous, print_json, say
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
 from outlast.clusters import operation as operate
-from outlast.clusters.service_registry import _start_on_request, with_services
+from outlast.clusters._restart import start_on_request
+from outlast.clusters.service_registry import with_services
 from outlast.errors import ClusterError
 from outlast.faults import journal
 from outlast.faults.base import with_defaults
@@ -86,7 +87,7 @@ async def start_nodes(nodes: tuple[str, ...], lab: str | None, as_json: bool) ->
             for entry in _stops(cluster, node):
                 await journal.heal(fault(STOP), cluster, entry.injection)
                 entry.remove()
-            await _start_on_request(cluster, node)
+            await start_on_request(cluster, node)
         await wait_for(
             lambda: _unhealthy(cluster, nodes), HEALTHY_TIMEOUT_S, f"{', '.join(nodes)} to be healthy"
         )

@@ -109,14 +109,14 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
 
 def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:
     """Validate an argument of ``outlast drill``, and return its description and its summary."""
-    from outlast.cli.experiments import drills  # here: operating a cluster needs none of it
+    from outlast.cli.experiments import _drill_options, drills  # here: operating a cluster needs none of it
 
     name, duration_s = Path(file).stem, None
     if suffix := format_of(file):
-        drills._read_foreign([file], suffix, drills.DrillOptions(**asdict(options)))
+        _drill_options.read_foreign([file], suffix, _drill_options.DrillOptions(**asdict(options)))
         summary = f"a valid {suffix} file"
     elif file == ALERTS_DRILL:
-        spec = drills._alerts_cluster(options, split_overrides(overrides)[0])
+        spec = _drill_options.alerts_cluster(options, split_overrides(overrides)[0])
         if illegal := spec_refusal(spec):
             raise ConfigError(illegal, file=options.system)
         summary = f"on cluster {spec.name}"

@@ -6,9 +6,9 @@ import re
 from dataclasses import replace
 from typing import Final
 
+from outlast.config.formats._errors import UnknownFormatError
 from outlast.config.importers.base import At, Source
 from outlast.config.importers.importer import Importer
-from outlast.errors import ConfigError
 from outlast.registry import Registry
 
 IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
@@ -21,10 +21,6 @@ _FROM_A_POD: Final = (
     "copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
     "and import that, with --nodes for the number of replicas"
 )
-
-
-class _UnknownFormatError(ConfigError):
-    """No importer recognises a file."""
 
 
 def by_rank() -> list[Importer]:
@@ -71,7 +67,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
                     hint="if the chart deploys an operator's resource, import the output of helm template; otherwise "
                     f"{_FROM_A_POD}",
                 )
-        raise _UnknownFormatError(
+        raise UnknownFormatError(
             "cannot detect the file format",
             file=source.file,
             hint=f"specify it with --format: {', '.join(known.name for known in by_rank())}",

@@ -10,16 +10,16 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.assess._selection import failures_of
 from outlast.experiments.assess.cases import (
     SEVERITY,
     Confirmed,
     FailureCase,
     Settings,
     Trial,
-    _WholeFix,
     setting_texts,
 )
-from outlast.experiments.assess.experiment import Experiment, _failures_of, experiment_of
+from outlast.experiments.assess.experiment import Experiment, experiment_of
 from outlast.history.assessment import FindingKind
 from outlast.systems.assessment import Remedy
 
@@ -48,7 +48,7 @@ class FixRound:
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
         for spec in [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)][:1]:
             for failure in (
-                failure for failure in _failures_of(spec, place) if failure.drill.name not in trials
+                failure for failure in failures_of(spec, place) if failure.drill.name not in trials
             ):
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue
@@ -109,7 +109,7 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
         findings = failing(list(rounds[-1].cases.values()))
     for case in before:
         own = {kind: part for (name, kind), part in parts.items() if name == case.experiment.drill.name}
-        case._fix = _WholeFix(rounds[-1].remedy, own) if rounds else None
+        case._set_fix(rounds[-1].remedy if rounds else None, own)
     return rounds
 
 

@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import IO, Final
 
 from outlast.config import ClusterSpec
-from outlast.experiments.assess.experiment import _CPU_BOUND
 from outlast.experiments.campaigns import _capacity
 from outlast.experiments.campaigns._forked_runs import ForkedProcess, ForkServer
 from outlast.experiments.campaigns.executor import LAB_BYTES, Executor
 from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.faults._traits import CPU_BOUND
 from outlast.history.live import Live, read_live
 from outlast.systems.registry import system
 
@@ -61,7 +61,7 @@ def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run from what it has published."""
     if live is None or not live.faults:  # a load may wait for the manager's loop
         return LabPhase.WATCHING if live and live.phase == "load" else LabPhase.STARTING
-    if any(fault.fault in _CPU_BOUND and live.elapsed_s < fault.at_s + RESTART_S for fault in live.faults):
+    if any(fault.fault in CPU_BOUND and live.elapsed_s < fault.at_s + RESTART_S for fault in live.faults):
         return LabPhase.RESTARTING
     if live.faults_active:
         return LabPhase.FAULT

@@ -5,9 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from outlast.config import ClusterSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
+from outlast.experiments.assess._place import AssessedPlace
 from outlast.systems.assessment import FailureMode
+from outlast.systems.registry import system
+
+_last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,3 +71,12 @@ def failure_names(values: object, option: str) -> tuple[str, ...]:
     if "" in names:
         raise ConfigError("the name of a failure is empty", key=option, hint="--dry-run lists the names")
     return tuple(dict.fromkeys(names))
+
+
+def failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
+    """Return a cluster's failures. The last answer is kept, because listing them is slow."""
+    if place is not None:
+        return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
+    if not _last_listed or _last_listed[0][0] is not spec:
+        _last_listed[:] = [(spec, system(spec.system).failures(spec))]
+    return _last_listed[0][1]

@@ -26,6 +26,7 @@ from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
 from outlast.experiments.assess import result, suspects
 from outlast.experiments.assess._advice import despite_review_errors
+from outlast.experiments.assess._caveats import run_caveats
 from outlast.experiments.assess._fix import cannot_start, failing, listed, obsolete, rounds_of
 from outlast.experiments.assess._local_labs import LocalLabs
 from outlast.experiments.assess._patch_writer import CORRECTIONS, PatchWriter
@@ -69,6 +70,10 @@ from outlast.run._shared_lab import needs_first_primary
 from outlast.systems.assessment import FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
+
+_SEARCH_MAX_S: Final = 20.0
+_WITH_DRILLS_MAX_S: Final = 110.0
+"""The search and the real runs of its suspects come after the verdict, and may delay the report by this much."""
 
 _OVERTIME_S: Final = 2100.0
 SIMULATED_SHARE: Final = 0.1
@@ -358,7 +363,7 @@ class Assessor:
         cases = cases or listed(self._cases)
         spec, settings = cases[0].experiment.spec, cases[0].first.settings
         simulated = system(spec.system)._simulated(spec)
-        share_s = min(self._request.budget_s * SIMULATED_SHARE, suspects._SECONDS_MAX)
+        share_s = min(self._request.budget_s * SIMULATED_SHARE, _SEARCH_MAX_S)
         seconds = min(share_s, self._left_s / suspects.OVERRUN)
         reason = (
             "the cluster does not start" if cannot_start(cases) else suspects.obstacle(simulated, seconds)
@@ -367,7 +372,7 @@ class Assessor:
         if reason:
             return
         await self._checkpoint()
-        self._deadline_s = self._elapsed_s + suspects._WITH_DRILLS_MAX_S
+        self._deadline_s = self._elapsed_s + _WITH_DRILLS_MAX_S
         self._announce(f"simulating for {seconds:.0f} s")
         standard = [case.experiment.failure for case in cases]
         share = _Share(executor, max(1, executor.places))
@@ -582,7 +587,7 @@ class Assessor:
                 *self._untestable,
                 *self._proposals.not_tested,
             ),
-            warnings=(*request.warnings, *result._caveats(cases), *self._proposals.warnings),
+            warnings=(*request.warnings, *run_caveats(cases), *self._proposals.warnings),
             recommendation=recommendation,
             sources=request.sources,
             ended=ended,

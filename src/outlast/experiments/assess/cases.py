@@ -136,6 +136,10 @@ class FailureCase:
         self._precautions: Sequence[Remedy] = ()
         self._rounds: dict[tuple[str, ...], Any] = {}  # of _fix.FixRound
 
+    def _set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
+        """Record the recommended change, if there is one, and its parts for this failure's findings."""
+        self._fix = None if change is None else _WholeFix(change, parts)
+
     @property
     def is_essential(self) -> bool:
         """Whether it is on the fixed list, and the cluster is not expected to simply ride it out."""

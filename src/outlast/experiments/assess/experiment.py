@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast.clusters.capability_stub import unstarted
 from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast.experiments.assess._place import AssessedPlace
+from outlast.experiments.assess._selection import failures_of
 from outlast.faults._losses import BRIEF, LOSSES
+from outlast.faults._traits import CPU_BOUND
 from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST
 from outlast.run.preflight import preflight
 from outlast.run.prepare import plan_drill
 from outlast.systems.assessment import FailureMode
-from outlast.systems.registry import system
 
-_CPU_BOUND: Final = ("process_kill", "switchover")
 _HELD_MAX: Final = 4.0
 """A cluster that is still down after so many times what its timeouts allow is waiting for the repair."""
 _HELD_MAX_S: Final = 1200.0
@@ -70,8 +69,7 @@ class Experiment:
         """Whether its downtime is work, such as crash recovery, and not the wait for a timeout."""
         timeline = self.drill.timeline
         return len(timeline) == 1 and any(
-            (entry.fault or entry.action) in _CPU_BOUND and "process" not in entry.params
-            for entry in timeline
+            (entry.fault or entry.action) in CPU_BOUND and "process" not in entry.params for entry in timeline
         )
 
     @property
@@ -121,22 +119,8 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 
     If the changed cluster lists the failure too, this is exactly what an assessment of that cluster would run.
     """
-    twins = (
-        failure for failure in _failures_of(spec, first._place) if failure.drill.name == first.drill.name
-    )
+    twins = (failure for failure in failures_of(spec, first._place) if failure.drill.name == first.drill.name)
     return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s, first._place)
-
-
-_last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
-
-
-def _failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
-    """Return a cluster's failures. The last answer is kept, because listing them is slow."""
-    if place is not None:
-        return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
-    if not _last_listed or _last_listed[0][0] is not spec:
-        _last_listed[:] = [(spec, system(spec.system).failures(spec))]
-    return _last_listed[0][1]
 
 
 def _retimed(first: Experiment, spec: ClusterSpec) -> FailureMode:

@@ -20,8 +20,7 @@ from outlast.experiments.assess.cases import (
     settings_text,
 )
 from outlast.experiments.assess.outcome import RunOutcome
-from outlast.history._features import FeatureKind
-from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
+from outlast.history._lab_differences import LabDifference
 from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
 from outlast.report._sentence import sentence
@@ -266,22 +265,6 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
             yield UntestedItem(case.experiment.title, no_time)
 
 
-def _caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield the warnings that follow from the runs."""
-    runs = [run for case in cases for run in case.first.outcomes]
-    for run in [run for run in runs if run.is_cluster_error][:1]:
-        what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
-        yield f"{what}. {' '.join(run.error.split())}"
-    for run in [run for run in runs if run.archiver_error][:1]:
-        yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
-    already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}
-    if any(run.archiver_error for run in runs):
-        already_broken.pop(FeatureKind.ARCHIVING, None)
-    yield from already_broken.values()
-    yield from _side_effects(cases)
-    yield from rpo_caveat(cases)
-
-
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
     losses = [
@@ -356,19 +339,6 @@ def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[s
     """Return the known causes that remain with the change. A failure that they spared was lucky."""
     left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
     return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}
-
-
-def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield the findings that only an earlier form of the change had, and for which it was extended."""
-    known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
-    for earlier in rounds_of(cases)[:-1]:
-        for finding in failing(list(earlier.cases.values())):
-            if (finding.case.experiment.drill.name, finding.kind) not in known:
-                summary = finding.worst.found[finding.kind].summary
-                yield (
-                    f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "
-                    f"missed your objectives ({finding.case.experiment.title}): {summary}"
-                )
 
 
 def _public(settings: Settings) -> dict[str, object]:

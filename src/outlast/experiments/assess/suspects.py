@@ -22,9 +22,6 @@ from outlast.systems.registry import system
 WHAT: Final = "Further faults in a simulation"
 SECONDS_MIN: Final = 4.0
 """A shorter search would only start its processes."""
-_SECONDS_MAX: Final = 20.0
-_WITH_DRILLS_MAX_S: Final = 110.0
-"""The search and the real runs of its suspects come after the verdict, and may delay the report by this much."""
 OVERRUN: Final = 1.25
 """A search that has not ended by itself after this multiple of its time is stopped."""
 PER_KIND_MAX: Final = 1

@@ -8,15 +8,16 @@ from typing import Final
 
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
+from outlast.faults.process._base import OnProcesses
 from outlast.faults.process.agent_fault import AgentFault, agents
-from outlast.faults.process.process_signal import _OnProcesses, check_process, find, process_name
+from outlast.faults.process.process_signal import check_process, find, process_name
 from outlast.history.history import JSON
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 
 
-class CrashLoop(_OnProcesses, AgentFault):
+class CrashLoop(OnProcesses, AgentFault):
     """Kills a process repeatedly.
 
     The fault took effect if the original processes are gone and the agent is running.

@@ -16,11 +16,12 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.probes import pause_ended
+from outlast.faults.process._base import OnProcesses
 from outlast.history.history import JSON, Ending
 from outlast.history.wording import plural
 from outlast.moved import moved_names
 from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster, Killable
+from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Service
 
@@ -42,15 +43,7 @@ _WHICH = Param(
 )
 
 
-class _OnProcesses(Fault):
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require a system that can identify its processes by name."""
-        if isinstance(cluster, Killable):
-            return None
-        return f"{cluster.spec.system} does not support process faults"
-
-
-class ProcessSignal(_OnProcesses):
+class ProcessSignal(OnProcesses):
     """Sends a signal to a process.
 
     The fault took effect if the original processes are gone or, for SIGSTOP, stopped.

@@ -11,7 +11,8 @@ from outlast.clusters.service_registry import process_ids, process_names
 from outlast.errors import ClusterError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
-from outlast.faults.process.process_signal import SERVER, _OnProcesses, has_manager, process_name
+from outlast.faults.process._base import OnProcesses
+from outlast.faults.process.process_signal import SERVER, has_manager, process_name
 from outlast.history.history import JSON, Ending
 from outlast.history.wording import plural
 from outlast.systems.base import Cluster
@@ -19,7 +20,7 @@ from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
 
 
-class StopAll(_OnProcesses):
+class StopAll(OnProcesses):
     """Sends SIGTERM to each target's cluster manager, which stops its server. Healing starts them all again."""
 
     name = "stop_all_start_all"

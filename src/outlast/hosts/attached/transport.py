@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached import remote_agent
+from outlast.hosts.attached._start_errors import OLD_PYTHON
 from outlast.timeout_scaling import scaled
 
 DOCKER: Final = "docker://"
@@ -38,9 +39,8 @@ _SSH: Final = (
     "-oRemoteCommand=none",
 )
 _IPV6_HOST: Final = re.compile(r"(?:ssh://)?(?P<user>[^@]+@)?\[(?P<address>[^]]+)\](?::(?P<port>\d+))?")
-_OLD_PYTHON: Final = "needs Python 3.9"
 _BOOT: Final = (
-    f"import sys;sys.version_info<(3,9) and sys.exit('{_OLD_PYTHON}');exec(sys.stdin.buffer.read({{}}))"
+    f"import sys;sys.version_info<(3,9) and sys.exit('{OLD_PYTHON}');exec(sys.stdin.buffer.read({{}}))"
 )
 
 

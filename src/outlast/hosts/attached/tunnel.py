@@ -13,27 +13,14 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts.attached import relay
-from outlast.hosts.attached.transport import _OLD_PYTHON, ANSWER_TIMEOUT_S, MachineAccess
+from outlast.hosts.attached._start_errors import NoRelayError
+from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
 from outlast.timeout_scaling import scaled
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5
 """If the tunnel is silent for longer than this, an observed outage may be the tunnel's and not the cluster's."""
 LOST_S: Final = 5.0
-
-
-class _NoRelayError(HostError):
-    """The relay did not start.
-
-    Attributes:
-        output: The output of the remote command.
-        lacks_python: Whether the remote Python is too old or failed to start.
-    """
-
-    def __init__(self, name: str, output: str) -> None:
-        super().__init__(f"{name}: the relay did not start: {output}")
-        self.output = output
-        self.lacks_python = _OLD_PYTHON in output or "Fatal Python error" in output
 
 
 class Tunnel:
@@ -76,7 +63,7 @@ class Tunnel:
         with contextlib.suppress(ProcessLookupError):
             process.kill()
         await process.wait()
-        raise _NoRelayError(name, " ".join(said.decode(errors="replace").split()))
+        raise NoRelayError(name, " ".join(said.decode(errors="replace").split()))
 
     @property
     def is_lost(self) -> bool:

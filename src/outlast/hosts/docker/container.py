@@ -16,10 +16,11 @@ from typing import Final
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts import accounts
+from outlast.hosts._program_folders import program_folders
 from outlast.hosts.agent import messages
 from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.programs import minimal_env, psql_env
-from outlast.hosts.code_folders import _program_folders, code_folders
+from outlast.hosts.code_folders import code_folders
 from outlast.hosts.docker import health, interpreter
 from outlast.hosts.docker.daemon import MissingError, ask, ask_now
 from outlast.hosts.docker.image import machine_image, mounts, shared_folders
@@ -124,7 +125,7 @@ async def make(plan: ContainerPlan) -> str:
     visible = (interpreter.binds() if plan.has_own_files else _machine_binds(plan)) | {
         cache_folder(): cache_folder()
     }
-    visible = {folder: folder for folder in _program_folders()} | visible
+    visible = {folder: folder for folder in program_folders()} | visible
     module = "outlast.hosts.docker.process_one"
     command = [
         sys.executable,

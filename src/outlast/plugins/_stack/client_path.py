@@ -9,7 +9,7 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.drill import _ENTRY_HOST
+from outlast.config._entry_host import ENTRY_HOST
 from outlast.plugins._deployment.hosts import Stack, StackHost
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.keepalived import keepalived_of
@@ -76,7 +76,7 @@ def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
         hop = [listener for listener in hop if listener.service.program == program]
         hosts = tuple(dict.fromkeys(listener.service.host.name for listener in hop))
         if not services:
-            target = _ENTRY_HOST
+            target = ENTRY_HOST
         elif all(_is_local(name) for name, _ in ends):
             target = services[-1].target
         else:
@@ -156,7 +156,7 @@ def _address_movers(spec: ClusterSpec, stack: Stack, addresses: Sequence[str]) -
         names = [service.host.name for service in running(stack, program)]
         for address in addresses:
             if hosts := tuple(name for name in names if name in holders.get(address, ())):
-                target = _ENTRY_HOST if address == addresses[0] else _used_instance(spec, hosts)
+                target = ENTRY_HOST if address == addresses[0] else _used_instance(spec, hosts)
                 yield PathService(program, hosts, target, address)
                 break
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.drill import _ENTRY_HOST
+from outlast.config._entry_host import ENTRY_HOST
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.model.deployment import Deployment
@@ -31,7 +31,7 @@ _AWAY_S: Final = 4
 """For a service or a host whose loss shows at once. VRRP needs three adverts to notice it."""
 _AFTER_S: Final = 3
 _TAKEOVER_ADVERTS: Final = 4
-_PLACES: Final = {"primary": "the primary's host", _ENTRY_HOST: "the host that clients connect to"}
+_PLACES: Final = {"primary": "the primary's host", ENTRY_HOST: "the host that clients connect to"}
 
 
 def postgres_starts_at_boot(stack: Stack) -> bool:
@@ -71,7 +71,7 @@ class ServiceFailures:
             # It leaves its address behind, so the clients notice nothing until another host announces that.
             away_s += _TAKEOVER_ADVERTS * self._catalog._circumstances.advert_s
         # A pooler's stop may take DRAIN_S, and a returning keepalived may take its address back.
-        after_s = facts_of(self._spec)["failback_s"] if service.target == _ENTRY_HOST else 0
+        after_s = facts_of(self._spec)["failback_s"] if service.target == ENTRY_HOST else 0
         return self._catalog.failure(
             f"{service.program}-{verb}",
             title,
@@ -109,7 +109,7 @@ class ServiceFailures:
         carriers = first_holders(self._spec, self._stack, entry)
         if len(virtual_addresses(self._stack).get(entry, ())) > 1:
             if not lost.issuperset(carriers):
-                yield self._host_loss(_ENTRY_HOST, "The host with the clients' virtual address loses power")
+                yield self._host_loss(ENTRY_HOST, "The host with the clients' virtual address loses power")
             carriers = []
         for service in self._services:
             if service.address not in ("", entry):
@@ -162,7 +162,7 @@ class ServiceFailures:
 
     def untested(self) -> Iterator[UntestedItem]:
         """Yield a proxy that stays down, PgBouncer's other routes, a reboot by runbook, and the kill of repmgrd."""
-        if any(service.target == _ENTRY_HOST and service.program in PROXIES for service in self._services):
+        if any(service.target == ENTRY_HOST and service.program in PROXIES for service in self._services):
             yield UntestedItem(
                 "A proxy that stays down on the host that clients connect to, as after a mistake in its file",
                 "a stop is brief, so nothing shows that the clients move; write a drill with a long service_stop",

@@ -13,7 +13,7 @@ from typing import cast
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.drill import _ENTRY_HOST
+from outlast.config._entry_host import ENTRY_HOST
 from outlast.config.serialise import to_document
 from outlast.extras import missing
 from outlast.history._lab_differences import LabDifference
@@ -96,7 +96,7 @@ class AsWrittenSystem(System[StackCluster]):
     other_builds = OWN_BUILDS
     fails_over_slowly = True
     parent_processes: Mapping[str, str] = {"postmaster": "postgres"}
-    target_needs: Mapping[str, str] = {_ENTRY_HOST: "a directory of your own files (--system DIR)"}
+    target_needs: Mapping[str, str] = {ENTRY_HOST: "a directory of your own files (--system DIR)"}
     reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -298,7 +298,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
         """Any host may have the clients' address."""
-        return tuple(facts_of(spec)["hosts"]) if target == _ENTRY_HOST else ()
+        return tuple(facts_of(spec)["hosts"]) if target == ENTRY_HOST else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Publish each PostgreSQL."""

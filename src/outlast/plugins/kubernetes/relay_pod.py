@@ -11,8 +11,9 @@ from dataclasses import replace
 from typing import Final
 
 from outlast.errors import HostError, UnavailableError
+from outlast.hosts.attached._start_errors import NoRelayError as _NoRelayError
 from outlast.hosts.attached.transport import MachineAccess
-from outlast.hosts.attached.tunnel import Tunnel, _NoRelayError
+from outlast.hosts.attached.tunnel import Tunnel
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_watch import PodWatch

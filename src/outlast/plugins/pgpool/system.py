@@ -27,7 +27,8 @@ from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
 from outlast.systems import credentials, http
-from outlast.systems.base import Progress, Role, _SkippedStep
+from outlast.systems._startup import SkippedStep
+from outlast.systems.base import Progress, Role
 from outlast.systems.builds import printed_version
 from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing
@@ -133,7 +134,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
                 raise UnavailableError(
                     reason, hint="add the directory that contains your Pgpool-II binaries to PATH"
                 )
-            progress(_SkippedStep(f"skipping {names}: {reason}; starting only the PostgreSQL servers"))
+            progress(SkippedStep(f"skipping {names}: {reason}; starting only the PostgreSQL servers"))
             alone = StreamingCluster(lab, spec, passwords)
             await start_servers(alone, progress)
             return alone
@@ -157,7 +158,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         for balancer in balancers:
             await publish(lab, spec, ports, balancer)
         if reason := rest.unavailable():
-            progress(_SkippedStep(f"skipping the REST API of {names}: {reason}"))
+            progress(SkippedStep(f"skipping the REST API of {names}: {reason}"))
         return cluster
 
     async def complete(self, cluster: ReplicationCluster, progress: Progress) -> None:

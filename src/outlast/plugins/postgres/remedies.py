@@ -20,8 +20,8 @@ from outlast.history.wording import plural
 from outlast.plugins.postgres.failures import PROXIES, START_S, FailureCatalog
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
+from outlast.systems._setting_values import normalized_value
 from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.defaults import _meaning
 from outlast.systems.registry import system
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
@@ -377,7 +377,7 @@ class RemedyCatalog:
     def _amount(self, name: str, default: str, unit: str) -> float:
         """Return a parameter in bytes or milliseconds. ``unit`` applies if the value has none."""
         value = self.mode.parameters.get(name, default)
-        amount = _meaning(value + unit if value[-1:].isdigit() else value)
+        amount = normalized_value(value + unit if value[-1:].isdigit() else value)
         return amount if isinstance(amount, float) else math.inf
 
     def can_rewind(self) -> bool:

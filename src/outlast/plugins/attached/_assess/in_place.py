@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec
-from outlast.config.drill import _ENTRY_HOST
+from outlast.config._entry_host import ENTRY_HOST
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.experiments.assess._place import (
     AwaitsOperatorError,
@@ -159,7 +159,7 @@ class InPlace(AttachedPlace):
                 f"need a rebuild; upgrade Patroni, or add --allow {REBUILDS} to your outlast attach command"
             )
             return ExcludedFailure(failure, reason, shortens_list=True)
-        hits_route = any(step.on == _ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
+        hits_route = any(step.on == ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
         if hits_route and not cluster.attached.clients:
             reason = "the clients would connect directly to the nodes; set `clients` in the cluster file"
             return ExcludedFailure(failure, reason, shortens_list=True)

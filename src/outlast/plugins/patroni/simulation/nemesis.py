@@ -15,8 +15,9 @@ from outlast.plugins.patroni.settings import outage_model
 from outlast.plugins.patroni.simulation.cluster import VirtualCluster
 from outlast.plugins.patroni.simulation.faults import AimedFault, Heal
 from outlast.plugins.patroni.simulation.model.scheduler import Signal, VirtualProcess
+from outlast.run._unaided import is_repeat_of
 from outlast.run.injections import OPERATION_GRACE_S, OPERATIONS
-from outlast.run.nemesis import FAILOVER_GRACE_S, _repeats
+from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.plan import PlannedInjection, step_rng
 
 _POLL_S: Final = 0.5
@@ -134,8 +135,8 @@ class VirtualNemesis:
         A repeated step queues behind an earlier repetition that is still waiting for its target.
         """
         deadline = min(self._end, self._clock.now + self._promised_s + FAILOVER_GRACE_S)
-        while any(_repeats(step, earlier) for earlier in self._aiming):
-            self._progress.until(lambda: not any(_repeats(step, earlier) for earlier in self._aiming))
+        while any(is_repeat_of(step, earlier) for earlier in self._aiming):
+            self._progress.until(lambda: not any(is_repeat_of(step, earlier) for earlier in self._aiming))
         self._aiming.append(step)
         try:
             while not (targets := self._cluster.targets(step.on, rng)):

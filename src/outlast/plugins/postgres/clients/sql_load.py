@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 import psycopg
 from psycopg.conninfo import make_conninfo
@@ -22,7 +22,7 @@ from outlast.routes.registry import carries_prepared, check_route, route
 from outlast.systems.base import Cluster, HasServers, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
-from outlast.systems.safety import ConfinesLoad, _NamesServers
+from outlast.systems.safety import ConfinesLoad
 from outlast.timeout_scaling import scaled, scaled_deadline_ns
 from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WorkerConfig
@@ -36,6 +36,15 @@ PACED_LATE_MAX_S: Final = 2.0
 It sends its operations in bursts, so some wait for earlier ones. Like the application that it simulates, it
 falls behind when a commit is slow, and then catches up.
 """
+
+
+@runtime_checkable
+class _NamesServers(Protocol):
+    """Has servers that Outlast did not configure, and gives clients their names and ports. See ``ConfinesLoad``."""
+
+    def confine(self, config: WorkerConfig) -> WorkerConfig: ...
+
+    def pinned_dsn(self, node: str) -> str: ...
 
 
 def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:

@@ -8,9 +8,10 @@ from dataclasses import dataclass, replace
 
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
+from outlast.config.formats._errors import UnknownFormatError
 from outlast.config.importers.base import Action, At, ImportNote, Source
 from outlast.config.importers.importer import Importer, ReadsTogether
-from outlast.config.importers.registry import _UnknownFormatError, importer_of
+from outlast.config.importers.registry import importer_of
 from outlast.config.overrides import apply_overrides
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
@@ -126,7 +127,7 @@ def _unrecognised(sources: Sequence[Source], format_: str | None, *, is_alone: b
     for source in sources:
         try:
             importer_of(source, format_)
-        except _UnknownFormatError as error:
+        except UnknownFormatError as error:
             errors[source] = error
     if is_alone and sources and len(errors) == len(sources):
         raise errors[sources[0]]

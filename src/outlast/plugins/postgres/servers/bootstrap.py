@@ -28,7 +28,8 @@ from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.settings import REPLICATOR
 from outlast.plugins.postgres.servers.views import Connection, standby_views
 from outlast.plugins.postgres.servers.wal_disk import move_wal
-from outlast.systems.credentials import _ONLY_OWN_CLIENTS, Credentials
+from outlast.systems._startup import ONLY_OWN_CLIENTS
+from outlast.systems.credentials import Credentials
 
 
 async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:
@@ -122,5 +123,5 @@ def password(passwords: Credentials, user: str) -> str:
     """Return the ``PASSWORD`` clause for a role. It contains a SCRAM verifier instead of the password."""
     # Key stretching adds no security to a password of 144 random bits, and takes most of a login's CPU time.
     # However, some drivers reject a low iteration count.
-    iterations = 1 if _ONLY_OWN_CLIENTS.get() else ITERATIONS
+    iterations = 1 if ONLY_OWN_CLIENTS.get() else ITERATIONS
     return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"

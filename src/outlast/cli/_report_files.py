@@ -1,0 +1,41 @@
+"""Checks the files that ``--html`` and ``--junit`` name, before a command starts its work."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+from pathlib import Path
+
+from outlast.errors import ConfigError
+
+
+def check_outputs(sources: Sequence[str], html_file: str | None, junit_file: str | None) -> None:
+    """Raise ConfigError for a report that cannot be written, or that would overwrite an input or the other report."""
+    if html_file is not None:
+        from outlast.report.html.write import check_page_file
+
+        check_page_file(Path(html_file))
+    taken = {Path(source).resolve() for source in sources if "\0" not in source}
+    for option, file in (("--html", html_file), ("--junit", junit_file)):
+        if file is None:
+            continue
+        if (path := Path(file).resolve()) in taken:
+            raise ConfigError(
+                f"{file} is already used as an input or output, and would be overwritten", key=option
+            )
+        if (
+            not file.startswith("/dev/")
+            and path.is_file()
+            and path.suffix not in (".html", ".htm", ".xml")
+            and not _is_markup(path)
+        ):
+            raise ConfigError(
+                f"{file} is not a report, and would be overwritten", key=option, hint="use another name"
+            )
+        taken.add(path)
+
+
+def _is_markup(path: Path) -> bool:
+    with contextlib.suppress(OSError), path.open("rb") as file:
+        return file.read(5).lower() in (b"", b"<?xml", b"<!doc")
+    return False

@@ -1,0 +1,55 @@
+"""The options of ``outlast drill``, and how they apply to the alerts drill and to files in other formats."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from outlast.cli.options import RunOptions
+from outlast.config import ClusterSpec, load_cluster
+from outlast.errors import ConfigError
+from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
+from outlast.plugins.monitoring.services import with_monitoring
+
+
+@dataclass(frozen=True, slots=True)
+class DrillOptions(RunOptions):
+    """The options of ``drill``.
+
+    Attributes:
+        duration: The length of the workload, as the user wrote it.
+        rules_file: The user's Prometheus rule file, for the alerts drill.
+    """
+
+    duration: str | None = None
+    rules_file: str | None = None
+    dry_run: bool = False
+    tap: bool = False
+    setup: tuple[str, ...] = ()
+    html_file: str | None = None
+
+    @property
+    def is_for_people(self) -> bool:
+        """Whether stdout gets human-readable output instead of JSON or TAP."""
+        return not (self.as_json or self.tap)
+
+
+def read_foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[ForeignDrill]:
+    if any(format_of(name) != suffix for name in names):
+        raise ConfigError(
+            f"{suffix} files cannot be combined with other drills", hint="run them in a separate command"
+        )
+    programs = tuple(text for text in options.sets if text.startswith(("bin.", "version=")))
+    if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
+        options.seed, sets=programs
+    ):
+        hint = "the only supported options for this file type are --bin, --set version=N, --tap, --json and --junit"
+        raise ConfigError(
+            f"cannot apply these options, because a {suffix} file describes its own cluster", hint=hint
+        )
+    return [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
+
+
+def alerts_cluster(options: RunOptions, overrides: Sequence[str]) -> ClusterSpec:
+    return with_monitoring(load_cluster(options.system or "patroni-3dcs", overrides))

@@ -1,0 +1,40 @@
+"""The warnings that follow from the runs of an assessment."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from outlast.experiments.assess._fix import cannot_start, failing, listed, rounds_of
+from outlast.experiments.assess.cases import FailureCase, settings_text
+from outlast.experiments.assess.result import rpo_caveat
+from outlast.history._features import FeatureKind
+from outlast.history._lab_differences import FAILING_ARCHIVER
+
+
+def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield the warnings that follow from the runs."""
+    runs = [run for case in cases for run in case.first.outcomes]
+    for run in [run for run in runs if run.is_cluster_error][:1]:
+        what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
+        yield f"{what}. {' '.join(run.error.split())}"
+    for run in [run for run in runs if run.archiver_error][:1]:
+        yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
+    already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}
+    if any(run.archiver_error for run in runs):
+        already_broken.pop(FeatureKind.ARCHIVING, None)
+    yield from already_broken.values()
+    yield from _side_effects(cases)
+    yield from rpo_caveat(cases)
+
+
+def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield the findings that only an earlier form of the change had, and for which it was extended."""
+    known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
+    for earlier in rounds_of(cases)[:-1]:
+        for finding in failing(list(earlier.cases.values())):
+            if (finding.case.experiment.drill.name, finding.kind) not in known:
+                summary = finding.worst.found[finding.kind].summary
+                yield (
+                    f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "
+                    f"missed your objectives ({finding.case.experiment.title}): {summary}"
+                )

@@ -1,0 +1,21 @@
+"""The properties of faults that decide whether their labs can run at the same time, or be used again."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.faults.base import Mechanism
+
+TRACELESS: Final = frozenset(
+    {
+        *(Mechanism.POWER, Mechanism.SIGNAL, Mechanism.CABLE),
+        *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
+    }
+)
+"""The mechanisms of faults that change no file, clock or resource limit.
+
+For any other fault, Outlast cannot verify that healing left nothing behind.
+"""
+
+CPU_BOUND: Final = ("process_kill", "switchover")
+"""The faults after which a cluster is busy restarting, so that its downtime depends on the free CPU."""

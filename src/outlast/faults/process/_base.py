@@ -1,0 +1,14 @@
+"""The base class of the faults that act on processes by name."""
+
+from __future__ import annotations
+
+from outlast.faults.base import Fault
+from outlast.systems.base import Cluster, Killable
+
+
+class OnProcesses(Fault):
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Require a system that can identify its processes by name."""
+        if isinstance(cluster, Killable):
+            return None
+        return f"{cluster.spec.system} does not support process faults"
