@@ -18,6 +18,14 @@ ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
+PRIVATE_NAMES_TO_MOVE: Final = {
+    "outlast.plugins.kubernetes.discovery.pod_groups._groups",
+    "outlast.plugins.kubernetes.discovery.pod_groups._lasting_pods",
+    "outlast.plugins.kubernetes.operators.cloudnative._outage_s",
+    "outlast.plugins.kubernetes.pod_removal._RefusedError",
+    "outlast.plugins.postgres.clients.program_files._is_visible",
+}
+"""The private names that other modules still import. Do not add to them."""
 
 Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -93,6 +101,22 @@ def test_no_modules_import_each_other_in_a_circle(modules: list[Module]) -> None
         TopologicalSorter({module.name: imports(module, names) for module in modules}).prepare()
     except CycleError as error:
         pytest.fail(f"a circle of imports: {' → '.join(error.args[1])}")
+
+
+def test_no_module_imports_a_private_name_from_another(modules: list[Module]) -> None:
+    """A name that modules share has no underscore. If it is not a public promise, its module is private."""
+    allowed = {module.name for module in modules} | PRIVATE_NAMES_TO_MOVE
+    found = [
+        f"{module.name} imports {node.module}.{alias.name}"
+        for module in modules
+        for node in module.nodes
+        if isinstance(node, ast.ImportFrom)
+        for alias in node.names
+        if alias.name.startswith("_")
+        and not alias.name.endswith("__")
+        and f"{node.module}.{alias.name}" not in allowed
+    ]
+    assert found == []
 
 
 def test_a_function_can_be_seen_at_once(modules: list[Module]) -> None:

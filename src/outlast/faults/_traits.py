@@ -18,4 +18,4 @@ For any other fault, Outlast cannot verify that healing left nothing behind.
 """
 
 CPU_BOUND: Final = ("process_kill", "switchover")
-"""The faults after which a cluster is busy restarting, so that its downtime depends on the free CPU."""
+"""The faults whose downtime is work, such as crash recovery, and not the wait for a timeout."""

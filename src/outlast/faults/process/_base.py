@@ -7,6 +7,8 @@ from outlast.systems.base import Cluster, Killable
 
 
 class OnProcesses(Fault):
+    """A fault that selects its processes by name."""
+
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Require a system that can identify its processes by name."""
         if isinstance(cluster, Killable):

@@ -59,19 +59,19 @@ def recall(
 
 
 @cache
-def _adapter() -> TypeAdapter[KnownStack]:
+def stack_adapter() -> TypeAdapter[KnownStack]:
     return TypeAdapter(KnownStack)
 
 
 def packed(known: KnownStack) -> bytes:
     """Return a stack for ``receive``. It holds the passwords in the files."""
-    return _adapter().dump_json(known)
+    return stack_adapter().dump_json(known)
 
 
 def receive(file: Path) -> None:
     """Use a packed stack in place of the files that it was read from. Raises ConfigError."""
     try:
-        remember(_adapter().validate_json(file.read_bytes()), watches_files=False)
+        remember(stack_adapter().validate_json(file.read_bytes()), watches_files=False)
     except (OSError, ValueError, KeyError):
         raise ConfigError("cannot read the packed files", file=str(file), hint="omit --packed") from None
 

@@ -13,7 +13,8 @@ from outlast.errors import UnavailableError
 from outlast.hosts.state import cache_folder
 from outlast.plugins._deployment.local import output_of
 from outlast.plugins._stack.cache import fetch_once
-from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S, _download
+from outlast.plugins.postgres.builds._sources import download
+from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
 
 PACKAGES: Final = {
     "arping": ("iputils-arping",),
@@ -56,7 +57,7 @@ async def install_program(name: str, progress: Callable[[str], None]) -> bool:
 
 async def _from_conda(name: str, staging: Path) -> None:
     extras.require("fetch")
-    version = await _download("", staging, name)
+    version = await download("", staging, name)
     shutil.copy(staging / version / "bin" / name, staging / "root/usr/bin")
 
 

@@ -31,7 +31,7 @@ from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.fixes import with_fix
 from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
 from outlast.plugins._stack.installation import Installation
-from outlast.plugins._stack.known_stacks import _adapter, packed
+from outlast.plugins._stack.known_stacks import packed, stack_adapter
 from outlast.plugins._stack.layout import layout_of
 from outlast.plugins._stack.observed import with_watchdog_warning
 from outlast.plugins._stack.passwords import fill_passwords
@@ -46,12 +46,12 @@ from outlast.plugins._stack.versions.postgres_features import provide_features, 
 from outlast.plugins._stack.versions.upgrade import patroni_upgrade
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres._own_data.load import load_data
+from outlast.plugins.postgres._own_data.section import EXTENSIONS
 from outlast.plugins.postgres.builds._clients import lab_build
 from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.plugins.postgres.section import _EXTENSIONS
 from outlast.sdk import (
     ClusterSpec,
     ConfigError,
@@ -196,7 +196,7 @@ class AsWrittenSystem(System[StackCluster]):
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
         own = own_program(spec, "postgres")
-        return programs.postgres_for(stack_of(spec), spec.version, _EXTENSIONS.of(spec), own and own.parent)
+        return programs.postgres_for(stack_of(spec), spec.version, EXTENSIONS.of(spec), own and own.parent)
 
     def server_build(self, spec: ClusterSpec) -> str:
         """Return ``postgres``."""
@@ -279,7 +279,7 @@ class AsWrittenSystem(System[StackCluster]):
         await confirm_failover(cluster, has_other_primary)
 
     def _warm_up(self) -> None:
-        _adapter()
+        stack_adapter()
 
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
         return simulated_spec(spec) or spec

@@ -135,11 +135,11 @@ class AttachedCluster(AttachedServers):
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Adapt a worker's settings to this cluster: the user's own passwords, the rate limit and any pooler."""
-        from outlast.plugins.attached.safety_limits import _probe_rate_per_s
+        from outlast.plugins.attached._rates import probe_rate_per_s
 
         return replace(
             config,
-            probe_period_s=1 / _probe_rate_per_s(self.attached),
+            probe_period_s=1 / probe_rate_per_s(self.attached),
             passfile="",
             nodes=self._node_names,
             prepared=not self.attached.clients,

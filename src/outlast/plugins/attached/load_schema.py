@@ -10,14 +10,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection
-from typing import Final
+from typing import Any, Final
 
 from psycopg import sql
 
 from outlast.errors import UnavailableError
 from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
-from outlast.plugins.postgres.servers.views import Connection, _rows
+from outlast.plugins.postgres.servers.views import Connection
 
 LOG: Final = logging.getLogger(__name__)
 
@@ -107,3 +107,7 @@ async def active_clients(primary: Connection) -> int:
     # A pooler's connections keep the name of an earlier client, but no workload runs without its schema.
     is_active = f"state_change > now() - interval '3 s' AND to_regnamespace('{LOAD_NAME}') IS NOT NULL"
     return len(await _rows(primary, f"{_CLIENTS} AND {is_active}"))
+
+
+async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
+    return await (await connection.execute(query.encode())).fetchall()

@@ -13,16 +13,16 @@ from urllib.parse import urlencode
 import psycopg
 
 from outlast.clock import now_ns, seconds_between
-from outlast.config import DrillSpec, WorkloadSpec
+from outlast.config import DrillSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.faults import journal
 from outlast.history._connections import ConnectionWatch
 from outlast.history._server_names import note_servers
 from outlast.history.reading import live_counts
+from outlast.plugins.attached._rates import probe_rate_per_s, rate_beside_pinned
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
-from outlast.plugins.postgres.clients.sql_load import pinned_rate_per_s
 from outlast.plugins.postgres.servers._start_time import SERVER_START
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
 from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
@@ -89,8 +89,8 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
         wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
         most = limits.rate_per_s
         if cluster is not None:
-            most = _rate_beside_pinned(
-                spec, cluster, most - (_probe_rate_per_s(attached) if spec.clients.follow else 0)
+            most = rate_beside_pinned(
+                spec, cluster, most - (probe_rate_per_s(attached) if spec.clients.follow else 0)
             )
         if wanted is None or wanted > most:
             workloads[name] = replace(spec, rate_per_s=most)
@@ -100,18 +100,6 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
             hint="run this drill in a lab; on an attached cluster, every fault must be healed before the run ends",
         )
     return replace(drill, workload=workloads)
-
-
-def _probe_rate_per_s(attached: AttachedSpec) -> float:
-    """Return how often the connection probe may commit: once a second, but at most at half of limits.rate."""
-    return 1.0 if attached.limits.rate_per_s is None else min(1.0, attached.limits.rate_per_s / 2)
-
-
-def _rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> float:
-    """Return the highest rate of a workload at which it and its pinned clients together stay within a limit."""
-    nodes, follow = len(cluster.spec.nodes), spec.clients.follow
-    each = pinned_rate_per_s(WORKLOADS[spec.name], cluster, replace(spec, rate_per_s=limit)) or 0.0
-    return max(limit - nodes * each, limit * follow / (follow + nodes)) if follow else limit / nodes
 
 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:

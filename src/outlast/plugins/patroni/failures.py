@@ -15,6 +15,7 @@ from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.sites import sites
 from outlast.plugins.postgres._failures.circumstances import Circumstances, stated_circumstances
+from outlast.plugins.postgres._failures.selection import STALE_QUORUM
 from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, Step, step
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.servers.settings import server_parameters
@@ -22,7 +23,6 @@ from outlast.systems.assessment import FailureMode
 
 BURST_MB: Final = 64
 """The amount of WAL that the ``wal_burst`` fault writes."""
-_STALE_QUORUM: Final = "quorum-stale-standby"
 _RESTARTED: Final = "a unit restarts a killed Patroni at once, as Debian's patroni.service does"
 SMALL_LAG_BYTES: Final = 16_384
 """Below this maximum_lag_on_failover, a few seconds of unreplicated commits can disqualify every standby."""
@@ -187,7 +187,7 @@ class PatroniFailures(FailureCatalog):
         stop_s = START_S + 3
         off_s = stop_s + 3 * self.timing.loop_wait + 4
         failure = self.failure(
-            _STALE_QUORUM,
+            STALE_QUORUM,
             "One standby lags, the others are stopped, and the primary loses power",
             [
                 step("net_partition", stale, off_s, kind="replication-only"),

@@ -13,9 +13,9 @@ from typing import Final
 
 from outlast.history.assessment import FindingKind
 from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.failures import _STALE_QUORUM, dynamic_settings, postgresql_setting
+from outlast.plugins.patroni.failures import dynamic_settings, postgresql_setting
 from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.postgres._failures.selection import STALE_NODE
+from outlast.plugins.postgres._failures.selection import STALE_NODE, STALE_QUORUM
 from outlast.plugins.postgres.remedies import RemedyCatalog, together
 from outlast.systems.assessment import Remedy
 
@@ -53,7 +53,7 @@ class PatroniRemedies(RemedyCatalog):
         """
         yield from self._timeline_check()
         durable, fences = list(self.durability()), list(self.fences())
-        if self.mode.is_quorum and self.symptom.drill.name == _STALE_QUORUM:
+        if self.mode.is_quorum and self.symptom.drill.name == STALE_QUORUM:
             yield together(*durable, self._no_quorum(), *self._against_stalls())
         if durable:
             yield together(*durable)

@@ -5,8 +5,8 @@ from outlast.registry import MachineProgram, Plugin
 PLUGIN = Plugin(
     sections={
         "dataset": ".section:DATASET",
-        "data": ".section:_DATA",
-        "extensions": ".section:_EXTENSIONS",
+        "data": "._own_data.section:DATA",
+        "extensions": "._own_data.section:EXTENSIONS",
         "postgresql": ".section:POSTGRESQL",
         "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
         "pgbouncer": ".section:PGBOUNCER_SECTION",

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Annotated, Final, Literal
+from typing import Final, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field
+from pydantic import Field
 
-from outlast.config.builds import BuildPath
 from outlast.config.cluster import ClusterSpec
 from outlast.config.fields import Line, Parameter, ProgramSettings
 from outlast.config.sections import ClusterSection, settings_class
@@ -46,41 +44,6 @@ DATASET: Final[ClusterSection[Dataset | None]] = ClusterSection(
     before="sample_rows",
 )
 
-_EXTENSION_NAME: Final = r"\w[\w.-]{0,62}"
-
-
-def _listed(value: object) -> object:
-    values = [value] if isinstance(value, str) else value
-    if isinstance(values, list) and "" in values:
-        raise ValueError("must not be empty")
-    return values
-
-
-def _extension(name: str) -> str:
-    if not re.fullmatch(_EXTENSION_NAME, name):
-        raise ValueError("must be the name of an extension, or a list such as [pgcrypto, pg_trgm]")
-    return name
-
-
-_ONE_OR_MORE: Final = BeforeValidator(_listed, json_schema_input_type=str | list[str])
-
-_DATA: Final[ClusterSection[tuple[str, ...]]] = ClusterSection(
-    "data",
-    tuple,
-    "your own SQL files or pg_dump archives, loaded in order when the lab starts",
-    annotation=Annotated[tuple[BuildPath, ...], _ONE_OR_MORE],
-    needs_servers=True,
-    before="sample_rows",
-)
-
-_EXTENSIONS: Final[ClusterSection[tuple[str, ...]]] = ClusterSection(
-    "extensions",
-    tuple,
-    "select a PostgreSQL build that has these extensions; they are not created",
-    annotation=Annotated[tuple[Annotated[str, AfterValidator(_extension)], ...], _ONE_OR_MORE],
-    needs_servers=True,
-    before="sample_rows",
-)
 
 PGBOUNCER_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pgbouncer",

@@ -14,6 +14,7 @@ from outlast.history.assessment import UntestedItem
 from outlast.hosts.base import Lab
 from outlast.plugins.postgres._own_data.check import check_data
 from outlast.plugins.postgres._own_data.load import load_data
+from outlast.plugins.postgres._own_data.section import EXTENSIONS
 from outlast.plugins.postgres.backups import backup
 from outlast.plugins.postgres.builds._clients import lab_build
 from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
@@ -22,7 +23,7 @@ from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.builds.running_version import running_version
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.plugins.postgres.section import _EXTENSIONS, POSTGRESQL
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
@@ -84,7 +85,7 @@ class PostgresSystem(System[ClusterT]):
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
         spec = with_extensions(spec, places := check_data(spec))
-        if spec.backup and _EXTENSIONS.of(spec) and self.is_installed(spec):
+        if spec.backup and EXTENSIONS.of(spec) and self.is_installed(spec):
             # pgBackRest decides which version must have the extensions.
             spec = replace(spec, version=backup.with_archive(spec, folder).version)
         provided = spec if self.needs_extension else await provide_postgres(spec, progress)

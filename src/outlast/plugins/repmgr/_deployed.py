@@ -11,7 +11,8 @@ from outlast.plugins._deployment.model.repmgr import RepmgrNode
 from outlast.plugins.postgres._deployed.cluster import DeployedCluster
 from outlast.plugins.postgres._deployed.editor import DeployedEditor
 from outlast.plugins.postgres.editing.editor import SettingsChange
-from outlast.plugins.repmgr.editing import RepmgrEditor, _settings
+from outlast.plugins.repmgr._conf_values import common_settings
+from outlast.plugins.repmgr.editing import RepmgrEditor
 from outlast.plugins.repmgr.settings import CONNECTION_MAXIMA
 
 _TIMING: Final = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
@@ -72,5 +73,5 @@ class _RepmgrConfEditor(DeployedEditor, RepmgrEditor):
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
         """Set the settings on every node, and on the witness."""
         for node in self._nodes:
-            for name, value in _settings(change).items():
+            for name, value in common_settings(change).items():
                 yield node[name].file, node[name].set_to(value)

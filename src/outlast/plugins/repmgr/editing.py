@@ -6,16 +6,13 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from pydantic import JsonValue
-
 from outlast.plugins.compose.editing import RECREATE, with_variables
 from outlast.plugins.postgres import sdk as pg
+from outlast.plugins.repmgr._conf_values import FENCE_SETTING, common_settings, fence_command
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
 from outlast.plugins.repmgr.importer import RepmgrImporter
-from outlast.plugins.repmgr.settings import _fence_command
 from outlast.sdk import ConfigError, Source
 
-_FENCE: Final = "child_nodes_disconnect_command"
 _RESTART: Final = pg.untested(
     "While the primary is up, restart repmgrd on one node at a time. Check first that PostgreSQL does not run inside "
     "repmgrd's service, or it stops too. If its unit is named repmgrd, run: systemctl restart repmgrd"
@@ -29,14 +26,6 @@ _PATHS: Final = {
     "pg_bindir": "the absolute path of the directory that contains pg_ctl",
     "data_directory": "the absolute path of the data directory",
 }
-
-
-def _settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
-    """Return the changed settings that are the same on every node: all but conninfo and the built-in fence."""
-    stated = change.named("repmgr").items()
-    return {
-        name: value for name, value in stated if name != "conninfo" and (name, value) != (_FENCE, "fence")
-    }
 
 
 def _stated_paths(change: pg.SettingsChange) -> dict[str, dict[str, str]]:
@@ -59,8 +48,8 @@ def _fence_steps(change: pg.SettingsChange) -> Iterator[str]:
     stated = _stated_paths(change)
     files = stated or {"the repmgr.conf of every node": {}}
     for file, paths in files.items():
-        command = _fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
-        step = f"In {file}, set: {_FENCE}={pg.quote(command)}"
+        command = fence_command(*(paths.get(name, name.upper()) for name in _PATHS))
+        step = f"In {file}, set: {FENCE_SETTING}={pg.quote(command)}"
         yield step if len(paths) == len(_PATHS) else pg.untested(step)
     for name, meaning in _PATHS.items():
         if any(name not in paths for paths in files.values()):
@@ -81,7 +70,7 @@ class RepmgrEditor(pg.ConfigEditor):
     def edits(self, sources: Sequence[Source], change: pg.SettingsChange) -> Iterator[pg.Texts]:
         """Yield the edited repmgr.conf files."""
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "repmgr"}
-        yield pg.with_assignments(sources, _settings(change), origins)
+        yield pg.with_assignments(sources, common_settings(change), origins)
 
     def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
         """Return the steps after the edit: repeat it on every node, and restart repmgrd."""
@@ -89,11 +78,11 @@ class RepmgrEditor(pg.ConfigEditor):
 
     def steps(self, change: pg.SettingsChange) -> Sequence[str]:
         """Return instructions for applying the change by hand."""
-        lines = [f"{name}={pg.conf_value(value)}" for name, value in _settings(change).items()]
+        lines = [f"{name}={pg.conf_value(value)}" for name, value in common_settings(change).items()]
         if options := change.named("repmgr").get("conninfo"):
             lines.append(f"{options} in conninfo")
         steps = [f"In the repmgr.conf of every node, set {', '.join(lines)}."] if lines else []
-        if change.named("repmgr").get(_FENCE) == "fence":
+        if change.named("repmgr").get(FENCE_SETTING) == "fence":
             steps += _fence_steps(change)
         if options:
             steps.append(_REGISTER)

@@ -5,9 +5,7 @@ Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and conf
 
 from __future__ import annotations
 
-import posixpath
 import re
-import shlex
 from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, Final
@@ -16,6 +14,7 @@ from psycopg import ProgrammingError
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.plugins.postgres import sdk as pg
+from outlast.plugins.repmgr._conf_values import fence_command
 from outlast.plugins.repmgr.section import REPMGR
 from outlast.sdk import ClusterSpec, NodeSpec, OutageModel, ServiceSpec, UnavailableError, did_you_mean
 
@@ -211,7 +210,7 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
     """Return the settings as repmgr.conf text. Raises UnavailableError if the fence needs a missing installation."""
     values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
-        command = _fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
+        command = fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
         # The marker file only lets the simulated operator find the node that it must rejoin.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
@@ -280,9 +279,3 @@ def _server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
         return parameters | {"archive_mode": "off"}
     standbys = pg.synchronous_standby_names(spec.sync, pg.eligible(spec, member.name), spec.sync_standbys)
     return {"synchronous_standby_names": standbys, **parameters}
-
-
-def _fence_command(pg_bindir: str, data_directory: str) -> str:
-    """Return the command that stops a primary. repmgrd expands ``%`` in it and then passes it to a shell."""
-    arguments = [posixpath.join(pg_bindir, "pg_ctl"), "stop", "-m", "immediate", "-D", data_directory]
-    return shlex.join(arguments).replace("%", "%%")

@@ -9,11 +9,11 @@ from pydantic import JsonValue
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.yaml_editing import mappings_in, with_values
+from outlast.plugins.patroni.editing._changes import parameter_checks
 from outlast.plugins.patroni.editing._restarts import restart_postgresql, with_ctl_config
 from outlast.plugins.patroni.editing.files import (
     BOOTSTRAP_DCS,
     PatroniEditor,
-    _checks,
     dynamic_settings,
     node_settings,
     placed,
@@ -65,7 +65,7 @@ class AutobaseEditor(ConfigEditor):
                 "Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."
             ),
             *(restart_postgresql(change.after) if needs_restart(change) else []),
-            *_checks(change),
+            *parameter_checks(change),
         ]
         return with_ctl_config(steps)
 

@@ -10,8 +10,9 @@ from typing import Final
 
 from outlast.config.importers.base import Source
 from outlast.plugins.compose.editing import RECREATE
+from outlast.plugins.patroni.editing._changes import enables_watchdog, parameter_checks, shared_and_own
 from outlast.plugins.patroni.editing._restarts import with_ctl_config
-from outlast.plugins.patroni.editing.files import PatroniEditor, _checks, _enables_watchdog, _shared_and_own
+from outlast.plugins.patroni.editing.files import PatroniEditor
 from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
 
@@ -47,10 +48,10 @@ class EmbeddedEditor(ConfigEditor):
             for source in sources
             for block in _BLOCK.finditer(source.text)
         ]
-        steps, edits = _shared_and_own([block for block in blocks if _SECTION.search(block.text)], change)
+        steps, edits = shared_and_own([block for block in blocks if _SECTION.search(block.text)], change)
         if edits:
-            steps += map(untested, [*([_DEVICE] if _enables_watchdog(change) else []), _VOLUMES, RECREATE])
-        return with_ctl_config([*steps, *_checks(change)])
+            steps += map(untested, [*([_DEVICE] if enables_watchdog(change) else []), _VOLUMES, RECREATE])
+        return with_ctl_config([*steps, *parameter_checks(change)])
 
 
 def _edited(file: str, change: SettingsChange, block: re.Match[str]) -> str:

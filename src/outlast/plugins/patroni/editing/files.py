@@ -5,7 +5,6 @@ Source: Patroni documentation, "Patroni configuration", "patronictl" and "Watchd
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -15,20 +14,26 @@ from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins.patroni.editing._restarts import restart_patroni, restart_postgresql, with_ctl_config
-from outlast.plugins.patroni.settings import DYNAMIC_KEYS
-from outlast.plugins.patroni.umask import kept_umask
+from outlast.plugins.patroni.editing._changes import dynamic_settings as dynamic_settings
+from outlast.plugins.patroni.editing._changes import edit_config as edit_config
+from outlast.plugins.patroni.editing._changes import (
+    enables_watchdog,
+    overridden,
+    parameter_checks,
+    shared_and_own,
+)
+from outlast.plugins.patroni.editing._changes import node_settings as node_settings
+from outlast.plugins.patroni.editing._changes import node_tags as node_tags
+from outlast.plugins.patroni.editing._changes import placed as placed
+from outlast.plugins.patroni.editing._changes import value_at as value_at
+from outlast.plugins.patroni.editing._restarts import restart_patroni, with_ctl_config
 from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
-    PARAMETERS,
     ConfigEditor,
     SettingsChange,
     Texts,
     option_value,
-    plain_value,
 )
-from outlast.plugins.postgres.editing.postgresql_conf import _flush, needs_restart
-from outlast.plugins.postgres.importers.kubernetes import lookup
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
 WATCHDOG_DEVICE: Final = untested(
@@ -42,107 +47,16 @@ _DEVICE_CHECK: Final = untested(
 )
 # Patroni keeps its null watchdog across a reload: Watchdog.reload_config in its watchdog/base.py.
 _NO_RELOAD: Final = "Do not reload Patroni, because that can demote the primary or prevent a failover."
-_STREAMING: Final = "Check that every standby is streaming without lag: patronictl list"
-_NEW_SLOTS: Final = "Writes pause briefly while a synchronous standby reconnects to use its slot."
-_EDIT_CONFIG: Final = "patronictl edit-config"
-_SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
-    ("synchronous_mode_strict",): False,
-    ("synchronous_node_count",): 1,
-}
 RELOAD: Final = "reload Patroni: systemctl reload UNIT"
-
-
-def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the change as keys of the dynamic configuration."""
-    settings: dict[Path, JsonValue] = {}
-    if change.changes_sync:
-        mode = change.after.sync
-        settings["synchronous_mode",] = "quorum" if mode == "quorum" else mode != "off"
-        settings["synchronous_mode_strict",] = change.is_strict
-        settings["synchronous_node_count",] = change.after.sync_standbys
-    settings |= {(*PARAMETERS, name): value for name, value in change.parameters.items()}
-    own = change.below("patroni").items()
-    return settings | {path: value for path, value in own if path[0] in (*DYNAMIC_KEYS, "postgresql")}
-
-
-def node_settings(change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the change as keys of every node's own file."""
-    own = change.below("patroni").items()
-    settings = {path: value for path, value in own if path[0] not in (*DYNAMIC_KEYS, "postgresql")}
-    if ("watchdog",) in change.settings:
-        settings = {("watchdog", "mode"): "required" if change.after.watchdog else "off", **settings}
-    return settings
-
-
-def node_tags(change: SettingsChange) -> dict[str, dict[Path, JsonValue]]:
-    """Return the tags that change, by node."""
-    tags: dict[str, dict[Path, JsonValue]] = {}
-    for path, value in change.below("nodes").items():
-        if path[1:2] in (("tags",), ("priority",)):
-            name = "failover_priority" if path[1] == "priority" else path[2]
-            tags.setdefault(change.after.nodes[int(path[0])].name, {})["tags", name] = value
-    return tags
-
-
-def value_at(document: object, path: Path) -> object:
-    """Return the value at a path of mappings, or None."""
-    return lookup(document, *path)
-
-
-def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
-    """Return dynamic settings below a path of a document, without those that it has already, also by default."""
-    return {
-        (*root, *path): value
-        for path, value in settings.items()
-        if (present := value_at(document, (*root, *path))) != value
-        and (present is not None or path not in _SYNC_DEFAULTS or _SYNC_DEFAULTS[path] != value)
-    }
-
-
-def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> list[str]:
-    """Return the commands that give a running cluster dynamic settings."""
-    words, before = [], change.before
-    # The running cluster may be stricter than its bootstrap.dcs, so an unchanged default is not sent.
-    present: dict[Path, JsonValue] = {
-        ("synchronous_mode_strict",): before.sync == "strict" or bool(before.sync_strict),
-        ("synchronous_node_count",): before.sync_standbys,
-    }
-    for path, value in settings.items():
-        if path in present and value == present[path] == _SYNC_DEFAULTS[path]:
-            continue
-        is_parameter = path[:2] == PARAMETERS
-        words += ["-p", f"{path[2]}={plain_value(value)}"] if is_parameter else []
-        words += [] if is_parameter else ["-s", f"{dotted(path)}={option_value(value)}"]
-    if not words:
-        return []
-    return [
-        *([_STREAMING] if change.changes_sync else []),
-        *([_NEW_SLOTS] if ("postgresql", "use_slots") in settings and change.after.sync != "off" else []),
-        f"{_EDIT_CONFIG} {shlex.join(words)}",
-        *(restart_postgresql(change.after) if needs_restart(change) else []),
-    ]
-
-
-def _checks(change: SettingsChange) -> list[str]:
-    """Return the steps that follow a change of parameters."""
-    shown = " ".join(f"SHOW {name};" for name in change.parameters)
-    check = (
-        f"On every node, wait for the new value, which ALTER SYSTEM, ROLE or DATABASE can override: {shown}"
-    )
-    return [check, *_flush(change)] if shown else []
 
 
 def _listed(settings: Mapping[Path, JsonValue]) -> str:
     return ", ".join(f"{dotted(path)} to {option_value(value)}" for path, value in settings.items())
 
 
-def _enables_watchdog(change: SettingsChange) -> bool:
-    return node_settings(change).get(("watchdog", "mode"), "off") != "off"
-
-
 def _activation(change: SettingsChange, edits: Sequence[str]) -> list[str]:
     """Return the steps that put edits of the nodes' own files into effect."""
-    if not _enables_watchdog(change):
+    if not enables_watchdog(change):
         return [f"{edit}, and {RELOAD}" for edit in edits]
     return [
         WATCHDOG_DEVICE,
@@ -150,34 +64,6 @@ def _activation(change: SettingsChange, edits: Sequence[str]) -> list[str]:
         f"{'. '.join(edits)}. {_NO_RELOAD}",
         *restart_patroni(change.after),
     ]
-
-
-def _shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[list[str], list[str]]:
-    """Return the steps for the dynamic configuration, and the edits of the nodes' own files."""
-    dynamic = dynamic_settings(change)
-    own = [_overridden(source.yaml([]).data, dynamic) for source in sources]
-    shared = {
-        path: value for path, value in dynamic.items() if not own or any(path not in keys for keys in own)
-    }
-    why = "Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: "
-    steps = [why + step if step.startswith(_EDIT_CONFIG) else step for step in edit_config(change, shared)]
-    if any(own) or node_settings(change):
-        return steps, ["Make this change to patroni.yml on every node"]
-    return steps, [f"Make this change on {name}" for name in node_tags(change)]
-
-
-def _overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
-    """Return the dynamic settings that a node's own file overrides."""
-    with kept_umask():  # here: only a remedy needs it
-        from patroni.postgresql.config import ConfigHandler
-
-    return {
-        path: value
-        for path, value in settings.items()
-        if path[0] == "postgresql"
-        and path[-1] not in ("use_slots", *ConfigHandler.CMDLINE_OPTIONS)
-        and value_at(document, path) is not None
-    }
 
 
 class PatroniEditor(ConfigEditor):
@@ -190,7 +76,7 @@ class PatroniEditor(ConfigEditor):
         texts, dynamic, tags = {}, dynamic_settings(change), node_tags(change)
         for source in sources:
             document = source.yaml([]).data
-            own = _overridden(document, dynamic)
+            own = overridden(document, dynamic)
             values = own | node_settings(change) | tags.get(str(document.get("name")), {})
             if "bootstrap" in document:
                 shared = {path: value for path, value in dynamic.items() if path not in own}
@@ -200,8 +86,8 @@ class PatroniEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A running cluster does not read ``bootstrap.dcs`` again."""
-        steps, edits = _shared_and_own(sources, change)
-        return with_ctl_config([*steps, *_activation(change, edits), *_checks(change)])
+        steps, edits = shared_and_own(sources, change)
+        return with_ctl_config([*steps, *_activation(change, edits), *parameter_checks(change)])
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Use patronictl for dynamic settings, and name the keys of the nodes' files."""
@@ -213,7 +99,9 @@ class PatroniEditor(ConfigEditor):
         ]
         if shadowed := [dotted(path) for path in dynamic if path[0] == "postgresql"]:
             edits.append(f"If the patroni.yml of a node sets {' or '.join(shadowed)}, change it there too")
-        return with_ctl_config([*edit_config(change, dynamic), *_activation(change, edits), *_checks(change)])
+        return with_ctl_config(
+            [*edit_config(change, dynamic), *_activation(change, edits), *parameter_checks(change)]
+        )
 
 
 class ShowConfigEditor(ConfigEditor):

@@ -14,11 +14,11 @@ from outlast.history.wording import plural
 from outlast.plugins._deployment.formats.etcd import TYPICAL_OPTIONS, is_configuration_file, option_name
 from outlast.plugins._deployment.formats.options import statements_in
 from outlast.plugins.etcd.section import OPTIONS
+from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.postgres.importers._harmless import is_volatile
 from outlast.plugins.postgres.importers._other_files import note_unread
 from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
 from outlast.plugins.postgres.importers.draft import Draft, host_and_port, words_of
-from outlast.plugins.postgres.importers.walk import _last_key_wins
 
 _HARMLESS: Final = re.compile(
     r"name|(data|wal)-dir|.*-urls|initial-cluster(-state|-token)?|log.*|debug|enable-(pprof|v2)|unsupported-arch"
@@ -46,7 +46,7 @@ class EtcdImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Take the timeouts and limits, and compare the members with those that Patroni's files list."""
         if is_configuration_file(source.text):
-            document = _last_key_wins(source, draft)
+            document = last_key_wins(source, draft)
             options = {
                 name: (_text(value), At(source.file, document.place((name,)).line, name))
                 for name, value in document.data.items()

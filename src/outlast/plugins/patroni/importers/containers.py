@@ -22,6 +22,7 @@ from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
 from outlast.plugins.compose.importer.shell import embedded, runs
 from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.patroni.importers._etcd import options_in, take_etcd_options
 from outlast.plugins.patroni.importers.patroni import read_patroni
 from outlast.plugins.postgres.importers._records import NeededLogin
@@ -35,7 +36,7 @@ from outlast.plugins.postgres.importers.draft import (
 )
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version
-from outlast.plugins.postgres.importers.walk import Walk, _last_key_wins
+from outlast.plugins.postgres.importers.walk import Walk
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(
@@ -194,7 +195,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
             lines[number] = ""  # the node has its name, and a variable overrides the scope
     try:
-        document = _last_key_wins(replace(source, text="\n".join(lines)), draft)
+        document = last_key_wins(replace(source, text="\n".join(lines)), draft)
     except ConfigError:
         if is_template:
             return False

@@ -15,6 +15,7 @@ from outlast.config.document import Document
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import Action, At, Source, shown
 from outlast.plugins._deployment.formats.patroni import parse_watchdog_mode
+from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.patroni.importers._wiring import check_wiring
 from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
 from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
@@ -34,7 +35,7 @@ from outlast.plugins.postgres.importers.postgres import (
     why_no_user,
 )
 from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Walk, _last_key_wins, switch
+from outlast.plugins.postgres.importers.walk import Walk, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"
@@ -62,7 +63,7 @@ class PatroniImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take one node, and what it says of the cluster."""
-        document = _last_key_wins(source, draft)
+        document = last_key_wins(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)
         elif _is_selected(Walk(document, draft, source.file)):

@@ -18,9 +18,10 @@ from outlast.plugins._deployment.formats.settings import Edit
 from outlast.plugins._deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig
 from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
 from outlast.plugins.postgres._deployed.editor import DeployedEditor
+from outlast.plugins.postgres.editing._haproxy_backends import edits_of_backends
 from outlast.plugins.postgres.editing._pgbouncer import PgbouncerEditor
 from outlast.plugins.postgres.editing.editor import SettingsChange, plain_value
-from outlast.plugins.postgres.editing.haproxy import HaproxyEditor, _edits_of_backends
+from outlast.plugins.postgres.editing.haproxy import HaproxyEditor
 
 _COUNT_MAX: Final = 1_000_000
 _TIME_MAX_S: Final = 86_400
@@ -76,7 +77,7 @@ class DeployedHaproxyEditor(DeployedEditor, HaproxyEditor):
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
         """Edit the lines of each backend."""
         if change.named("haproxy"):
-            for at, edit in _edits_of_backends(self._backends.values(), change):
+            for at, edit in edits_of_backends(self._backends.values(), change):
                 yield at.file, edit
 
 

@@ -10,8 +10,9 @@ from outlast.plugins._deployment.formats.conf_units import as_number
 from outlast.plugins._deployment.formats.settings import Edit, FileSettings
 from outlast.plugins._deployment.model.servers import parameter_values
 from outlast.plugins.postgres._deployed.editor import DeployedEditor
+from outlast.plugins.postgres.editing._parameters import changed_parameters
 from outlast.plugins.postgres.editing.editor import SettingsChange
-from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES, PostgresqlEditor, _parameters
+from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES, PostgresqlEditor
 
 REPLAY_DELAY: Final = "max_standby_streaming_delay"
 
@@ -36,7 +37,7 @@ class DeployedServerEditor(DeployedEditor, PostgresqlEditor):
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
         """Set the parameters on every server. Each keeps its own list of synchronous standbys."""
         for server in self._servers:
-            for name, value in _parameters(change, _listed_on(server)).items():
+            for name, value in changed_parameters(change, _listed_on(server)).items():
                 yield server[name].file, server[name].set_to(value)
 
     def _standbys(self, change: SettingsChange) -> str:

@@ -10,6 +10,7 @@ from outlast.plugins.postgres._failures import links, sequences, serving, wal
 from outlast.plugins.postgres._failures.catalog import ClusterCatalog
 from outlast.systems.assessment import FailureMode
 
+STALE_QUORUM: Final = "quorum-stale-standby"
 STALE_NODE: Final = "stale-node-boots-first"
 
 

@@ -11,8 +11,8 @@ from typing import Final
 from outlast.config import ClusterSpec
 from outlast.hosts.runtimes import NETNS
 from outlast.plugins.postgres._own_data.script import NAME, SqlScript, SqlStatement, unquoted
+from outlast.plugins.postgres._own_data.section import DATA, EXTENSION_NAME
 from outlast.plugins.postgres._own_data.source import DataFile, stamp
-from outlast.plugins.postgres.section import _DATA, _EXTENSION_NAME
 
 CONNECT: Final = r"\\c(?:onnect)?(?:\s+|$)(?:-reuse-previous=on\s+)?(.*?);?$"
 ENCODING: Final = r"\\encoding\s+'?([\w-]+)'?$"
@@ -37,7 +37,7 @@ _INLINE_ROWS: Final = "put the rows into the file after COPY ... FROM stdin, as 
 def check_data(spec: ClusterSpec) -> dict[str, str]:
     """Return where the cluster's data files first create each extension. Raises ConfigError."""
     places: dict[str, str] = {}
-    for path in _DATA.of(spec):
+    for path in DATA.of(spec):
         for name, place in _checked(path, stamp(path), spec.runtime).items():
             places.setdefault(name, place)
     return places
@@ -54,7 +54,7 @@ def _checked(path: str, _stamp: tuple[int, ...], runtime: str) -> Mapping[str, s
             refuse_unsupported(file, statement, runtime)
             is_empty = is_empty and statement.text.startswith("\\")
             if created := statement.match(_EXTENSION):
-                if not re.fullmatch(_EXTENSION_NAME, name := unquoted(created[1])):
+                if not re.fullmatch(EXTENSION_NAME, name := unquoted(created[1])):
                     raise file.error(f"{name!r} is not the name of an extension", statement.line)
                 extensions.setdefault(name, file.place(statement.line))
             if statement.match(CONNECT):

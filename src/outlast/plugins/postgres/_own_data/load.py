@@ -22,10 +22,11 @@ from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.plugins.postgres._own_data.check import CONNECT, refuse_unsupported
 from outlast.plugins.postgres._own_data.fitting import LabFitting
 from outlast.plugins.postgres._own_data.script import SqlScript, SqlStatement
+from outlast.plugins.postgres._own_data.section import DATA, EXTENSIONS
 from outlast.plugins.postgres._own_data.source import FILE_TIMEOUT_S, DataFile, raw
 from outlast.plugins.postgres.builds._extensions import extension_advice
 from outlast.plugins.postgres.builds.install import OLDEST_MAJOR
-from outlast.plugins.postgres.section import _DATA, _EXTENSIONS, DATASET
+from outlast.plugins.postgres.section import DATASET
 from outlast.plugins.postgres.servers.bootstrap import identifier, literal
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
@@ -85,14 +86,14 @@ async def load_data(cluster: Cluster, progress: Progress) -> None:
         ClusterError: The cluster failed meanwhile.
     """
     spec, start_ns = cluster.spec, now_ns()
-    if not _DATA.of(spec) and not _EXTENSIONS.of(spec):
+    if not DATA.of(spec) and not EXTENSIONS.of(spec):
         return
     primary = (await cluster.primary() if isinstance(cluster, HasPrimary) else None) or spec.primary().name
     try:
         async with await _connect(cluster, primary) as admin:
             loader = _DataLoader(cluster, primary, admin, progress)
             await loader.require_extensions()
-            if not _DATA.of(spec):
+            if not DATA.of(spec):
                 return
             position = await loader.load()
         timeout_s = CATCH_UP_TIMEOUT_S + 2 * seconds_between(start_ns, now_ns())
@@ -141,7 +142,7 @@ class _DataLoader:
     async def require_extensions(self) -> None:
         """Check the extensions on the server, because they cannot be checked on disk in an unusual build layout."""
         available = await _query(self._admin, "SELECT name FROM pg_available_extensions")
-        for name in _EXTENSIONS.of(self._spec):
+        for name in EXTENSIONS.of(self._spec):
             if name not in available:
                 raise UnavailableError(
                     f"the extension {name} is not available", hint=extension_advice(name, self._spec)
@@ -155,7 +156,7 @@ class _DataLoader:
         superusers = await query("SELECT rolname FROM pg_roles WHERE rolsuper")
         await query(f"ALTER ROLE {user} SUPERUSER")
         fitting = LabFitting(self._spec.database, self._spec.user, roles)
-        for path in _DATA.of(self._spec):
+        for path in DATA.of(self._spec):
             await self._load_file(DataFile.at(Path(path)), fitting)
         if self._spec.user not in superusers:
             await query(f"ALTER ROLE {user} NOSUPERUSER")

@@ -10,11 +10,11 @@ from typing import Final
 from outlast import extras
 from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres._own_data.section import EXTENSIONS
 from outlast.plugins.postgres.builds._clients import server_build
+from outlast.plugins.postgres.builds._sources import distribution_major
 from outlast.plugins.postgres.builds.chosen import preloaded_libraries
 from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, NEWEST_MAJOR, PostgresInstall, installed
-from outlast.plugins.postgres.builds.packages import _distribution_major
-from outlast.plugins.postgres.section import _EXTENSIONS
 from outlast.systems.registry import system
 
 _FETCHED: Final = frozenset({
@@ -50,8 +50,8 @@ def are_fetchable(names: Sequence[str], major: int) -> bool:
 
 def with_extensions(spec: ClusterSpec, names: Collection[str]) -> ClusterSpec:
     """Return a cluster whose build must also have these extensions."""
-    wanted = tuple(dict.fromkeys((*_EXTENSIONS.of(spec), *names)))
-    return spec if wanted == _EXTENSIONS.of(spec) else _EXTENSIONS.replace(spec, wanted)
+    wanted = tuple(dict.fromkeys((*EXTENSIONS.of(spec), *names)))
+    return spec if wanted == EXTENSIONS.of(spec) else EXTENSIONS.replace(spec, wanted)
 
 
 def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: Collection[str] = ()) -> None:
@@ -62,10 +62,10 @@ def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: C
         places: The file and line that creates each extension, for those that a data file creates.
         supplied: Extensions that the hosts get from the user's own files.
     """
-    wanted = [name for name in _EXTENSIONS.of(spec) if name not in supplied]
+    wanted = [name for name in EXTENSIONS.of(spec) if name not in supplied]
     if wanted and (build := _build(spec)) and (lacking := build._lacking(wanted)):
         raise UnavailableError(
-            f"{places.get(lacking[0], _EXTENSIONS.key)}: {described_lack(build, lacking)}",
+            f"{places.get(lacking[0], EXTENSIONS.key)}: {described_lack(build, lacking)}",
             hint=extension_advice(lacking[0], spec),
         )
 
@@ -82,7 +82,7 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
         wanting = with_extensions(spec, [name])
     except ValueError:
         return f"check the name of the extension {name!r}"
-    names, build = _EXTENSIONS.of(wanting), _build(wanting)
+    names, build = EXTENSIONS.of(wanting), _build(wanting)
     if build is None:
         return f"install the extension {name} on every server of the cluster"
     if build.image:
@@ -90,7 +90,7 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
     if build.source == BUILD:
         return f"install {name} into your build in {build.bin_dir.parent}, or choose another build with --bin"
     listed = names[0] if len(names) == 1 else f"[{', '.join(names)}]"
-    setting = "" if wanting is spec else f" --set {shlex.quote(f'{_EXTENSIONS.key}={listed}')}"
+    setting = "" if wanting is spec else f" --set {shlex.quote(f'{EXTENSIONS.key}={listed}')}"
     if not build._lacking(names):
         if build == _build(spec):
             return f"check that {name} is installed for the PostgreSQL in {build.bin_dir}"
@@ -110,14 +110,14 @@ def can_fetch(spec: ClusterSpec, major: int) -> bool:
     """Return whether a fetched build has all that the cluster needs."""
     needs_own = getattr(system(spec.system), "_needs_own_build", None)
     return (
-        are_fetchable(_EXTENSIONS.of(spec), major)
+        are_fetchable(EXTENSIONS.of(spec), major)
         and CONTRIB.issuperset(preloaded_libraries(spec))
         and not (needs_own and needs_own(spec))
     )
 
 
 def _package_advice(names: Sequence[str], setting: str, spec: ClusterSpec) -> str:
-    major = _distribution_major()
+    major = distribution_major()
     others = [name for name in names if not are_fetchable([name], major or NEWEST_MAJOR)]
     start = f"outlast install has no build for this cluster with {' and '.join(names)}"
     if major and others and all(name in _DEBIAN_PACKAGES for name in others):

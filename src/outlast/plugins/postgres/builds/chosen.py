@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres._own_data.section import EXTENSIONS
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
-from outlast.plugins.postgres.section import _EXTENSIONS, POSTGRESQL
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.systems.builds import own_program
 from outlast.systems.registry import system
 
@@ -29,7 +30,7 @@ def postgres_of(spec: ClusterSpec) -> PostgresInstall:
         tls=spec.tls,
         libraries=libraries,
         prefer=spec.production_version,
-        _extensions=_EXTENSIONS.of(spec),
+        _extensions=EXTENSIONS.of(spec),
     )
 
 

@@ -6,10 +6,8 @@ The download runs in a child process (conda_download.py), because py-rattler's t
 
 from __future__ import annotations
 
-import asyncio
 import re
 import shutil
-import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -18,15 +16,15 @@ from typing import Final
 from outlast import extras
 from outlast.errors import ConfigError, UnavailableError
 from outlast.files import exclusive_lock
+from outlast.plugins.postgres.builds._sources import FETCH_TIMEOUT_S as FETCH_TIMEOUT_S
+from outlast.plugins.postgres.builds._sources import download
 from outlast.plugins.postgres.builds.install import (
     FETCHED,
     PostgresInstall,
     fetched_folder,
     installed,
 )
-from outlast.timeout_scaling import scaled
 
-FETCH_TIMEOUT_S: Final = 900.0
 _OLDEST_FETCHED: Final = 12
 """The oldest major version that can be fetched. Presets need a newer one, but the user's own files can run on it."""
 _STAGING: Final = ".partial-"
@@ -69,7 +67,7 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
             shutil.rmtree(abandoned, ignore_errors=True)
         staging = Path(tempfile.mkdtemp(prefix=_STAGING, dir=folder))
         try:
-            exact = await _download(version, staging)
+            exact = await download(version, staging)
             if not installed(staging / exact / "bin"):
                 raise UnavailableError(
                     f"conda-forge's PostgreSQL {exact} does not run on this machine",
@@ -81,33 +79,3 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
             shutil.rmtree(staging, ignore_errors=True)
     installed.cache_clear()
     return PostgresInstall(exact, folder / exact / "bin", FETCHED)
-
-
-async def _download(version: str, staging: Path, program: str = "PostgreSQL") -> str:
-    """Install a build in ``staging/<exact version>``, and return the exact version."""
-    timeout_s = scaled(FETCH_TIMEOUT_S)
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-P", "-m", "outlast.plugins.postgres.builds.conda_download"),
-        *(version, str(staging), str(round(timeout_s)), program.lower()),
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-        start_new_session=True,  # Ctrl-C is for this process, which then ends the child
-    )
-    try:
-        out, err = await asyncio.wait_for(process.communicate(), timeout_s)
-    except TimeoutError:
-        out, err = b"", f"the download did not finish within {timeout_s:.0f} s".encode()
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
-    if process.returncode == 0 and out:
-        return out.decode().strip()
-    reason, _, hint = err.decode(errors="replace").strip().partition("\n")
-    wanted = f"{program} {version}".strip()
-    raise UnavailableError(
-        f"cannot fetch {wanted} from conda-forge: "
-        + (reason or f"the download exited with status {process.returncode}"),
-        hint=hint or None,
-    )

@@ -7,12 +7,12 @@ from dataclasses import replace
 from outlast import extras
 from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres._own_data.section import EXTENSIONS
 from outlast.plugins.postgres.builds._extensions import can_fetch, described_lack
 from outlast.plugins.postgres.builds.chosen import postgres_of, preloaded_libraries
 from outlast.plugins.postgres.builds.fetch import fetch, fetched
 from outlast.plugins.postgres.builds.fetch_consent import VARIABLE, may_fetch
 from outlast.plugins.postgres.builds.install import CONTRIB, FETCHED, NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.plugins.postgres.section import _EXTENSIONS
 from outlast.systems.base import Progress
 
 
@@ -54,7 +54,7 @@ def _need(spec: ClusterSpec) -> tuple[str, str] | None:
         wanted = f"PostgreSQL {spec.version}" if spec.version else "PostgreSQL"
         lack = f"{wanted}{' with OpenSSL support (required by tls=on)' if spec.tls else ''} is not installed"
     else:
-        if (absent := install._lacking(_EXTENSIONS.of(spec))) and can_fetch(spec, install.major):
+        if (absent := install._lacking(EXTENSIONS.of(spec))) and can_fetch(spec, install.major):
             return str(install.major), described_lack(install, absent)
         lacking = [name for name in libraries if not install.has_library(name)]
         if not lacking or not CONTRIB.issuperset(libraries):

@@ -9,10 +9,10 @@ from typing import Final
 
 from outlast.clock import now_ns, seconds_between
 from outlast.history.op import Outcome
-from outlast.plugins.postgres.clients.own_program import _LINE, ProgramWorker
+from outlast.plugins.postgres.clients.own_program import ProgramWorker
 from outlast.workloads.config import WorkerConfig
 
-_PROGRESS: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
+PROGRESS_LINE: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 _TOTAL: Final = re.compile(r"number of transactions actually processed: ([0-9]+)")
 _ABORTED: Final = re.compile(r"client \d+ (script \d+ )?aborted")
 _FINISH_S: Final = 2.0
@@ -52,21 +52,23 @@ class PgbenchWorker(ProgramWorker):
     def _heard(self, line: str) -> str:
         self._log(line)
         self._has_lost_client |= bool(_ABORTED.search(line))
-        if progress := _PROGRESS.match(line):
+        if progress := PROGRESS_LINE.match(line):
             at_s, tps = float(progress[1]), float(progress[2])
             if tps:
                 self._last_tps, self._is_committing = tps, True
                 self._note_many(max(1, round(tps * (at_s - self._reported_s))), Outcome.OK)
             elif not self._stopped:
                 self._is_committing = False
-                self._note(_LINE, self._config.workload, Outcome.FAIL, "pgbench completed no transaction")
+                self._note(
+                    self._LINE_CLIENT, self._config.workload, Outcome.FAIL, "pgbench completed no transaction"
+                )
             self._reported_s = at_s
         elif (total := _TOTAL.match(line)) and (self._is_committing or not self._counted):
             self._note_many(int(total[1]) - self._counted, Outcome.OK)
         return line
 
     def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:
-        if client != _LINE:
+        if client != self._LINE_CLIENT:
             super()._note(client, f, outcome, error)
             return
         due = (self._config.rate_per_s or self._last_tps) * seconds_between(self._noted_ns, now_ns())
@@ -80,5 +82,5 @@ class PgbenchWorker(ProgramWorker):
             self._count += 1
             self._counted += outcome is Outcome.OK
             self._has_worked |= outcome is Outcome.OK
-            recorder.invoke(_LINE, f, self._count, at_ns)
-            recorder.complete(_LINE, tag, 0, at_ns + 1)
+            recorder.invoke(self._LINE_CLIENT, f, self._count, at_ns)
+            recorder.complete(self._LINE_CLIENT, tag, 0, at_ns + 1)

@@ -44,7 +44,6 @@ POLL_S: Final = 0.1
 LINE_MAX: Final = 65536
 CLIENTS: Final = OPEN_MAX + 2
 """The number of process IDs that one program occupies in a history."""
-_LINE, _LIFE = OPEN_MAX, OPEN_MAX + 1
 _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
 }
@@ -78,6 +77,10 @@ def environment(config: WorkerConfig) -> dict[str, str]:
 
 class ProgramWorker:
     """Runs one program until it exits or is asked to stop."""
+
+    # The process IDs in the history for the program's output lines, and for its start and its exit.
+    _LINE_CLIENT: Final = OPEN_MAX
+    _LIFE_CLIENT: Final = OPEN_MAX + 1
 
     def __init__(self, config: WorkerConfig) -> None:
         workload: object = WORKLOADS.get(config.workload)
@@ -119,7 +122,7 @@ class ProgramWorker:
                     break
                 if self._workload.restarts:
                     self._note(
-                        _LINE,
+                        self._LINE_CLIENT,
                         self._config.workload,
                         Outcome.FAIL,
                         f"the program exited with code {code}: {last}",
@@ -133,7 +136,7 @@ class ProgramWorker:
             which = f" of {self._label}" * bool(self._label)
             failure = "" if good else f"exit code {code}{which}: {last}"
             if not self._in_kit:
-                self._note(_LIFE, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
+                self._note(self._LIFE_CLIENT, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
             elif not self._stopped:
                 self._log(f"exited with code {code}: {last}")
 
@@ -152,7 +155,7 @@ class ProgramWorker:
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         if not self._in_kit:  # The driver kit's load begins only when every program has placed an order.
-            self._note(_LIFE, STARTED, Outcome.OK, "")
+            self._note(self._LIFE_CLIENT, STARTED, Outcome.OK, "")
         assert process.stdout is not None
         os.set_blocking(process.stdout.fileno(), False)
         last, raised, rest, asked_ns = "", "", b"", 0
@@ -199,7 +202,9 @@ class ProgramWorker:
             self._log(line)
         outcome = None if recorded or self._label else self._workload.heard(line)
         if outcome is not None:
-            self._note(_LINE, self._config.workload, outcome, line if outcome is not Outcome.OK else "")
+            self._note(
+                self._LINE_CLIENT, self._config.workload, outcome, line if outcome is not Outcome.OK else ""
+            )
         return line
 
     def _log(self, line: str) -> None:
@@ -210,8 +215,8 @@ class ProgramWorker:
         """Record an operation that ends now. One that an output line reports begins when the previous one ended."""
         now = now_ns()
         self._count += 1
-        value = self._count if client == _LINE else NONE
-        began = min(self._since_ns + 1, now) if client == _LINE else now - 1
+        value = self._count if client == self._LINE_CLIENT else NONE
+        began = min(self._since_ns + 1, now) if client == self._LINE_CLIENT else now - 1
         self._recorder.invoke(client, self._recorder.function(f), value, began)
         self._recorder.complete(client, self._recorder.tag(outcome, error=error), 0, now)
         self._since_ns = now

@@ -16,7 +16,7 @@ from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.history.wording import plural
-from outlast.plugins.postgres.servers.probed import _FLUSH, _commits_async
+from outlast.plugins.postgres.servers._commits import FLUSHED_WRITE, commits_async
 from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
@@ -107,8 +107,8 @@ class SqlFinalRead:
             )
             # An asynchronous commit is visible before its WAL is sent. A user's program may SET that mode.
             may_lag = (self._compares_all or cluster.spec.clocks) and not isinstance(cluster, ConfinesLoad)
-            if may_lag or _commits_async(cluster.spec):
-                await connection.execute(_FLUSH)
+            if may_lag or commits_async(cluster.spec):
+                await connection.execute(FLUSHED_WRITE)
             if self._compares_all:
                 rows = await connection.execute(_ALL_TABLES, (isinstance(cluster, ConfinesLoad),))
                 self._tables = list(

@@ -19,10 +19,10 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from random import Random
-from typing import Final, cast
+from typing import Any, Final, Protocol, cast, runtime_checkable
 
 from psycopg import OperationalError, pq
 
@@ -35,7 +35,7 @@ from outlast.plugins.postgres.clients.endpoints import endpoints
 from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
 from outlast.plugins.postgres.servers.restricted_functions import without
-from outlast.plugins.postgres.workloads.sql import Paced, SendsSql, _AdaptsStatement
+from outlast.plugins.postgres.workloads.sql import Paced, SendsSql
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import Invocation, Options, Workload
@@ -55,6 +55,13 @@ _EVENTS_MAX: Final = 64
 _from_bytes: Final = int.from_bytes
 _TUPLES_OK: Final = int(pq.ExecStatus.TUPLES_OK)
 _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientState.PAUSED, ClientState.WAITING
+
+
+@runtime_checkable
+class _AdaptsStatement(Protocol):
+    """A workload whose statement depends on its parameters."""
+
+    def _statement_with(self, params: Mapping[str, Any]) -> str: ...
 
 
 class SqlWorker:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pydantic import JsonValue
-
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.conf import parse_conf
 from outlast.plugins.postgres.editing._caveats import ANY_STANDBY, NEED_RESTART
+from outlast.plugins.postgres.editing._parameters import STANDBY_NAMES as STANDBY_NAMES
+from outlast.plugins.postgres.editing._parameters import changed_parameters, flush_steps
 from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import (
@@ -23,7 +23,6 @@ from outlast.plugins.postgres.editing.editor import (
 )
 from outlast.plugins.postgres.importers.postgresql_conf import AUTO_CONF
 
-STANDBY_NAMES: Final = "synchronous_standby_names"
 _NEVER_FALLS_BACK: Final = (
     "PostgreSQL never falls back to asynchronous replication by itself. To match the tested sync=on, your failover "
     f"tooling must clear {STANDBY_NAMES} while no standby is connected."
@@ -44,19 +43,21 @@ class PostgresqlEditor(ConfigEditor):
         origins[STANDBY_NAMES] = origins.get("sync", ())
         mains = [source for source in sources if source.name not in (AUTO_CONF, "recovery.conf")]
         named = [source for source in mains if source.name.startswith("postgresql")]
-        yield with_assignments(named or mains, _parameters(change, self._standbys(change)), origins)
+        yield with_assignments(named or mains, changed_parameters(change, self._standbys(change)), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Reload or restart."""
         return [
             *_caveats(change, self._standbys(change)),
             untested(f"Make this change on every server, then {_activation(change)}"),
-            *_flush(change),
+            *flush_steps(change),
         ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Use ALTER SYSTEM."""
-        commands = [f"ALTER SYSTEM SET {name} = {conf_value(v)};" for name, v in _parameters(change).items()]
+        commands = [
+            f"ALTER SYSTEM SET {name} = {conf_value(v)};" for name, v in changed_parameters(change).items()
+        ]
         if not commands:
             return ()
         return [
@@ -64,7 +65,7 @@ class PostgresqlEditor(ConfigEditor):
             # One step each: psql -c runs several statements in one transaction, which ALTER SYSTEM refuses.
             *(untested(f"On every server, run: {command}") for command in commands),
             untested(f"After changing every server, {_activation(change)}"),
-            *_flush(change),
+            *flush_steps(change),
         ]
 
     def _standbys(self, change: SettingsChange) -> str:
@@ -83,14 +84,6 @@ def needs_restart(change: SettingsChange) -> bool:
     return any(map(NEED_RESTART.fullmatch, change.parameters))
 
 
-def _parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonValue]:
-    spec = change.after
-    names = f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} ({standbys})"
-    return change.parameters | (
-        {STANDBY_NAMES: "" if spec.sync == "off" else names} if change.changes_sync else {}
-    )
-
-
 def _activation(change: SettingsChange) -> str:
     if needs_restart(change):
         return (
@@ -99,12 +92,6 @@ def _activation(change: SettingsChange) -> str:
         )
     when = " once the standbys are streaming, or commits will block" if change.changes_sync else ""
     return f"reload each one{when}: SELECT pg_reload_conf();"
-
-
-def _flush(change: SettingsChange) -> list[str]:
-    """Turning fsync on does not flush what was written without it."""
-    is_enabled = change.parameters.get("fsync") in (True, "on")
-    return ["On every node, flush the data that was written without fsync: sync"] if is_enabled else []
 
 
 def _caveats(change: SettingsChange, standbys: str = "*") -> list[str]:

@@ -13,7 +13,8 @@ from outlast.faults.process.process_signal import ProcessSignal
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.plugins.postgres._failures.circumstances import archives
-from outlast.plugins.postgres.faults.sql_fault import _host_pids, _OnServers, rows
+from outlast.plugins.postgres.faults._servers import OnServers, host_pids
+from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
@@ -21,7 +22,7 @@ from outlast.systems.base import Cluster
 _ARCHIVER: Final = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'"
 
 
-class ArchiverPause(_OnServers, ProcessSignal):
+class ArchiverPause(OnServers, ProcessSignal):
     """Suspends the archiver, whatever its command. The server keeps its WAL, and cannot finish a clean shutdown."""
 
     params = ()
@@ -47,7 +48,7 @@ class ArchiverPause(_OnServers, ProcessSignal):
             archivers = [pid for (pid,) in await rows(cluster, target, _ARCHIVER)]
             if not archivers:
                 raise HostError(f"{target} runs no archiver", hint="set archive_mode to on")
-            pids[target] = list(await _host_pids(cluster, target, archivers))
+            pids[target] = list(await host_pids(cluster, target, archivers))
         return Injection(self.name, targets, {"process": "archiver"}, {"pids": pids})
 
 

@@ -12,14 +12,15 @@ from outlast.faults.base import Effect, Fault, Injection
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import _OnServers, one_row, rows
+from outlast.plugins.postgres.faults._servers import OnServers
+from outlast.plugins.postgres.faults.sql_fault import one_row, rows
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 
 _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved", "timeout", "timed out")
 
 
-class ConnectionsExhausted(_OnServers, AgentFault):
+class ConnectionsExhausted(OnServers, AgentFault):
     """Opens as many connections as the server allows. Existing sessions continue, but new clients are rejected.
 
     That includes the cluster manager, because a connection takes a slot before the server has authenticated it.

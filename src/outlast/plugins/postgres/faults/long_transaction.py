@@ -12,7 +12,8 @@ from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Program
 from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, _leave_running, rows
+from outlast.plugins.postgres.faults._servers import leave_running
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
@@ -42,7 +43,7 @@ class LongTransaction(SqlFault):
         for target in injection.targets:
             if isinstance(cluster, HasSealedHosts):  # Only the cluster knows how to log in.
                 session = str(injection.details["application"])
-                await _leave_running(cluster, target, session, self.hold, cluster.spec.database)
+                await leave_running(cluster, target, session, self.hold, cluster.spec.database)
                 continue
             host = cluster.lab.hosts[target]
             where = (

@@ -16,7 +16,8 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlError, _OnServers, one_row
+from outlast.plugins.postgres.faults._servers import OnServers
+from outlast.plugins.postgres.faults.sql_fault import SqlError, one_row
 from outlast.systems.base import Cluster
 
 MIB: Final = 1024 * 1024
@@ -25,7 +26,7 @@ REPEAT_BYTES_MAX: Final = 900 * MIB
 """PostgreSQL's own limit for one value is 1 GB."""
 
 
-class MemoryLimit(_OnServers, AgentFault):
+class MemoryLimit(OnServers, AgentFault):
     """Limits memory. It has taken effect when a query that needs more than the headroom runs out of memory."""
 
     name = "memory_limit"

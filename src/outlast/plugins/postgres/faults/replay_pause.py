@@ -21,7 +21,8 @@ from outlast.faults.process.agent_fault import LOG, agents, end_agent
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, _leave_running, one_row, rows
+from outlast.plugins.postgres.faults._servers import host_pids, leave_running
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
@@ -67,7 +68,7 @@ class ReplayPause(SqlFault):
         name = str(injection.details["session"])
         for target in injection.targets:
             pids = pids_of(injection, "startup", target)
-            await _leave_running(cluster, target, name, _HOLD)
+            await leave_running(cluster, target, name, _HOLD)
             argv = ["outlast.plugins.postgres.faults.host_agents:guard_replay", *map(str, pids)]
             await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
             await wait_for(
@@ -126,7 +127,7 @@ class ReplayPause(SqlFault):
 async def _replay(cluster: Cluster, node: str) -> tuple[str, int | None]:
     """Return the replay position, and the startup process's pid on the host."""
     position, pid = await one_row(cluster, node, _REPLAY)
-    return position, next(iter(await _host_pids(cluster, node, [pid])), None)
+    return position, next(iter(await host_pids(cluster, node, [pid])), None)
 
 
 async def _stop_if_paused(cluster: Cluster, node: str, pids: list[int]) -> str:

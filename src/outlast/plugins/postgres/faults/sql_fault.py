@@ -8,36 +8,17 @@ from typing import Any, Final
 import psycopg
 
 from outlast.errors import HostError
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.journal import TargetError
+from outlast.faults.base import Mechanism
 from outlast.faults.scope import Scope
-from outlast.systems._sealed_hosts import HasSealedHosts
+from outlast.plugins.postgres.faults._servers import OnServers
+from outlast.plugins.postgres.faults._servers import SqlError as SqlError
 from outlast.systems.base import Cluster, HasServers
 from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 5.0
-_DETACH: Final = """
-SELECT set_config('application_name', %s, false), set_config(name, '0', false)
-FROM pg_settings WHERE name IN ('statement_timeout', 'client_connection_check_interval')
-"""
 
 
-class SqlError(TargetError):
-    """A server rejected a statement or did not respond. ``sqlstate`` is None if the server sent no error code."""
-
-    def __init__(self, node: str, error: Exception) -> None:
-        super().__init__(f"{node}: {str(error).strip() or type(error).__name__}")
-        self.sqlstate = error.sqlstate if isinstance(error, psycopg.Error) else None
-        self.is_away = self.sqlstate is None or self.sqlstate.startswith(("08", "53", "57"))
-
-
-class _OnServers(Fault):
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require PostgreSQL servers, because the fault is injected or verified with SQL."""
-        return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
-
-
-class SqlFault(_OnServers):
+class SqlFault(OnServers):
     """The base class of faults that are injected with SQL."""
 
     mechanism = Mechanism.SQL
@@ -75,31 +56,6 @@ async def one_row(
     if len(answer) != 1:
         raise HostError(f"{node}: {query!r} returned {len(answer)} rows")
     return answer[0]
-
-
-async def _host_pids(cluster: Cluster, node: str, pids: list[int]) -> list[int]:
-    """Translate the pids that a node's server reports to pids on the node's host."""
-    return await cluster.host_pids(node, pids) if isinstance(cluster, HasSealedHosts) else pids
-
-
-async def _leave_running(
-    cluster: Cluster, node: str, session: str, query: str, database: str = "postgres"
-) -> None:
-    """Start a query in a named session that outlives this process. Raises HostError."""
-    assert isinstance(cluster, HasServers)
-    try:
-        connection = await cluster.connect(node, database=database)
-        try:
-            await connection.execute(_DETACH, (session,))
-            # Do not wait for the result. The server notices that its client is gone only when it next sends to
-            # it.
-            connection.pgconn.send_query(query.encode())
-            if connection.pgconn.flush():
-                raise HostError(f"cannot send a statement to {node}")
-        finally:
-            await connection.close()
-    except (psycopg.Error, OSError, TimeoutError) as error:
-        raise SqlError(node, error) from error
 
 
 one = one_row

@@ -11,7 +11,8 @@ from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
 from outlast.faults.disk.disk_full import DiskFull
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, one_row, rows
+from outlast.plugins.postgres.faults._servers import host_pids
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.systems.base import Cluster
 
 SEGMENTS_MAX: Final = 64
@@ -53,7 +54,7 @@ class WalFull(DiskFull, SqlFault):
             standby, pid = await one_row(cluster, target, _CHECKPOINTER)
             if standby:
                 raise HostError(f"{target} is a standby and does not generate WAL")
-            checkpointers[target] = list(await _host_pids(cluster, target, [pid]))
+            checkpointers[target] = list(await host_pids(cluster, target, [pid]))
         filled = {**params, "left_bytes": 0, "disk": "wal"}
         return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
 

@@ -20,7 +20,8 @@ from outlast.faults.probes import pause_ended
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.history.wording import plural
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, _host_pids, rows
+from outlast.plugins.postgres.faults._servers import host_pids
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster, HasLogs, Role
 from outlast.systems.wait import wait_for
 
@@ -48,7 +49,7 @@ class WalReceiverBlock(SqlFault):
         receivers: dict[str, JSON] = {}
         for target in targets:
             pids = [pid for (pid,) in await rows(cluster, target, _RECEIVER)]
-            receivers[target] = list(await _host_pids(cluster, target, pids))
+            receivers[target] = list(await host_pids(cluster, target, pids))
             if not receivers[target]:
                 raise HostError(f"{target} has no WAL receiver")
         return Injection(self.name, targets, params, {"receivers": receivers})

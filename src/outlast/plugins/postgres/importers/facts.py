@@ -8,9 +8,9 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers._version import managers_major
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, FactEvidence, ImportedFact, Precedence
-from outlast.plugins.postgres.importers.fitting import _managers_major
 from outlast.plugins.postgres.importers.options import setting_option
 from outlast.plugins.postgres.section import POSTGRESQL
 
@@ -165,7 +165,7 @@ def _sync_text(spec: ClusterSpec) -> str:
 
 
 def _version_text(draft: Draft, spec: ClusterSpec) -> str:
-    own = None if spec.version else _managers_major(draft)
+    own = None if spec.version else managers_major(draft)
     runs = spec.version or own or draft.machine.major(None)
     stated = spec.production_version
     if own and stated is None:

@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
 from outlast.config.importers.base import Action, ImportNote, shown
 from outlast.config.importers.importer import ChecksSettings
 from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import UnavailableError
 from outlast.plugins.postgres.builds.chosen import PRELOADS
 from outlast.plugins.postgres.builds.install import CONTRIB
 from outlast.plugins.postgres.importers._harmless import LIBRARIES, OF_THE_MACHINE
+from outlast.plugins.postgres.importers._version import managers_major
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.servers.hba import rule_error
 from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.systems.registry import system
 
 
 def fit_to_machine(draft: Draft) -> None:
@@ -37,7 +33,7 @@ def _fit_postgresql(draft: Draft) -> None:
         value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
         libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
     version = draft.settings.get(("version",)) or draft.defaults.get(("version",))
-    major = version[0] if version is not None else _managers_major(draft)
+    major = version[0] if version is not None else managers_major(draft)
     assert major is None or isinstance(major, int)
     wanted = tuple(libraries)
     if major is None and (lacking := draft.machine.lacking(None, wanted)):
@@ -69,15 +65,6 @@ def _fit_postgresql(draft: Draft) -> None:
         if path[:2] == ("postgresql", "parameters") and not OF_THE_MACHINE.fullmatch(name := str(path[2])):
             for reason in draft.machine.refused(major, {name: text(value)}).values():
                 draft.leave_out(at, reason)
-
-
-def _managers_major(draft: Draft) -> int | None:
-    """Return the installed PostgreSQL that has the manager's extension, or None if there is none or it needs none."""
-    manager = system(draft.system)
-    if isinstance(manager, PostgresSystem) and manager.needs_extension:
-        with contextlib.suppress(UnavailableError):
-            return manager.postgres(ClusterSpec(system=draft.system)).major
-    return None
 
 
 def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:

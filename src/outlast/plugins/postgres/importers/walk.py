@@ -10,7 +10,7 @@ from pydantic import JsonValue
 
 from outlast.config.document import Document, dotted, kind_of
 from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.config.importers.base import At, is_secret
 from outlast.plugins.postgres.importers._harmless import is_password
 from outlast.plugins.postgres.importers.draft import Draft
 
@@ -119,16 +119,6 @@ class Walk:
                 yield from self._leaves(below, (*path, key))
         elif path:
             yield path
-
-
-def _last_key_wins(source: Source, draft: Draft) -> Document:
-    """Return the YAML of a program that accepts duplicate keys, with a warning for each. Raises ConfigError."""
-    repeated: list[tuple[str, int]] = []
-    document = source.yaml(repeated)
-    for key, line in repeated:
-        text = f"duplicate key {shown(key)}: only the last value counts, in your cluster and in the lab"
-        draft.warn(At(source.file, line, key), text, harmless=True)
-    return document
 
 
 _WORDS = {"on": True, "off": False, "true": True, "false": False, "yes": True, "no": False}

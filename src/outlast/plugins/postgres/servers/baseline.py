@@ -17,8 +17,8 @@ import psycopg
 from outlast.clusters.health import wait_until_whole
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError
+from outlast.plugins.postgres._own_data.section import DATA
 from outlast.plugins.postgres._own_data.source import stamp
-from outlast.plugins.postgres.section import _DATA
 from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
 from outlast.timeout_scaling import scaled
@@ -153,7 +153,7 @@ async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
     settings = await asyncio.gather(*(_rows(cluster, node, _SETTINGS) for node in nodes))
     tables = [query for (query,) in await _rows(cluster, primary, _ROW_QUERIES)]
     contents = await _rows(cluster, primary, " UNION ALL ".join([_CONTENTS, _OBJECTS, *tables]))
-    files = frozenset((path, stamp(path)) for path in _DATA.of(cluster.spec))
+    files = frozenset((path, stamp(path)) for path in DATA.of(cluster.spec))
     return {**dict(zip(nodes, settings, strict=True)), "the database": contents, "the data files": files}
 
 

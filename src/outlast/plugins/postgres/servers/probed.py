@@ -13,11 +13,11 @@ import psycopg
 
 from outlast._polling import poll_interval_s
 from outlast.clock import now_ns, seconds_between
-from outlast.config import ClusterSpec
 from outlast.errors import HostError
 from outlast.history.history import NO_POSITION, NodeObservation
-from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import views
+from outlast.plugins.postgres.servers._commits import FLUSHED_WRITE, WRITE, commits_async
+from outlast.plugins.postgres.servers._commits import durability as durability
 from outlast.plugins.postgres.servers.restricted_functions import (
     POSITIONS,
     RECEIVER,
@@ -47,12 +47,6 @@ ARRIVAL_S: Final = 2.0
 POLL_S: Final = 0.02
 _SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
 _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
-# Assigning a transaction ID makes the commit write WAL even on an idle server. Outlast's own sessions do not
-# wait for a standby.
-_MOVE: Final = "SELECT txid_current()"
-# The commit of _MOVE is flushed by the WAL writer, which stops flushing when the clock steps back. This
-# statement also writes a WAL message, so that its backend flushes the commit itself.
-_FLUSH: Final = f"{_MOVE} FROM pg_logical_emit_message(true, 'outlast', '')"
 _WATCH_EVERY_S: Final = 0.05
 """Short, because another query may replace the watched one within a fraction of a second."""
 
@@ -121,8 +115,8 @@ class ProbedServers(ABC):
             return "no primary"
         spec = cast("Cluster", self).spec
         # Clients' unflushed commits are real lag, which the probe must not hide by flushing them.
-        flushes = spec.clocks and not _commits_async(spec) and not isinstance(self, ConfinesLoad)
-        write = partial(fetch_within, query=_FLUSH if flushes else _MOVE, timeout_s=LOOK_TIMEOUT_S)
+        flushes = spec.clocks and not commits_async(spec) and not isinstance(self, ConfinesLoad)
+        write = partial(fetch_within, query=FLUSHED_WRITE if flushes else WRITE, timeout_s=LOOK_TIMEOUT_S)
         try:
             ((transaction,),) = await self._probe(view.primary, write)
             goal = await self._probe(view.primary, _position)
@@ -186,22 +180,6 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
             for standby in await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S):
                 sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
         await sink.pause(may_slow_down=seen.in_recovery)
-
-
-def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
-    """Return the durability level of a primary with these settings, as ``NodeObservation`` records it.
-
-    PostgreSQL accepts any spelling of a boolean for synchronous_commit. "" stands for the default, which is on.
-    """
-    if synchronous_commit.lower() in ("off", "false", "no", "0"):
-        return "off"
-    if not synchronous_standby_names:
-        return "async"
-    return "local" if synchronous_commit.lower() == "local" else "sync"
-
-
-def _commits_async(spec: ClusterSpec) -> bool:
-    return durability(str(POSTGRESQL.of(spec).parameters.get("synchronous_commit")), "") == "off"
 
 
 async def _text(connection: Connection, query: str) -> str:

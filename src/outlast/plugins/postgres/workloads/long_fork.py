@@ -21,8 +21,9 @@ from typing import ClassVar, Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads._payloads import payload_text
 from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import _text, number
+from outlast.plugins.postgres.workloads.micro_ops import number
 from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
 from outlast.workloads.base import Answers, Invocation, Options, Txn
 from outlast.workloads.parameters import Parameter, small_int
@@ -75,7 +76,7 @@ def _write(slice_: int, writer: int, writers: int, *, local: bool) -> Invocation
     key = slice_ * writers + writer
     step = TxnStep(_WRITE, (number(slice_), number(writer), number(key)), needed=True)
     return Invocation(
-        NONE, [], None, Txn("txn", (_LOCAL, step) if local else (step,), _text([["w", key, key]]))
+        NONE, [], None, Txn("txn", (_LOCAL, step) if local else (step,), payload_text([["w", key, key]]))
     )
 
 
@@ -84,7 +85,7 @@ def _read(slice_: int, writers: int) -> Invocation:
 
     def told(answers: Answers) -> str:
         seen = {int(each) for each in (answers[0] or b"{}")[1:-1].split(b",") if each}
-        return _text([["r", key, key if key - keys.start in seen else None] for key in keys])
+        return payload_text([["r", key, key if key - keys.start in seen else None] for key in keys])
 
-    asked = _text([["r", key, None] for key in keys])
+    asked = payload_text([["r", key, None] for key in keys])
     return Invocation(NONE, [], None, Txn("txn", (TxnStep(_READ, (number(slice_),)),), asked, told))

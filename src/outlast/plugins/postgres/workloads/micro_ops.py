@@ -10,13 +10,13 @@ detect. It hides no anomalies, because those arise from what is read.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator, Mapping
 from random import Random
 from typing import Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads._payloads import payload_text
 from outlast.plugins.postgres.workloads.base import READERS
 from outlast.plugins.postgres.workloads.sql import TxnStep
 from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
@@ -64,7 +64,7 @@ def micro_op_calls(
             value = small_number(process, number)
             mops.append([write, key, value] if is_write else ["r", key, None])
             steps.append(step(write if is_write else "r", key, value))
-        yield Invocation(NONE, [], None, Txn("txn", steps, _text(mops), _teller(mops, read)))
+        yield Invocation(NONE, [], None, Txn("txn", steps, payload_text(mops), _teller(mops, read)))
 
 
 def _teller(mops: list[list[object]], read: Callable[[bytes | None], object]) -> Callable[[Answers], str]:
@@ -73,13 +73,9 @@ def _teller(mops: list[list[object]], read: Callable[[bytes | None], object]) ->
             [f, key, read(answer) if f == "r" else value]
             for (f, key, value), answer in zip(mops, answers, strict=True)
         ]
-        return _text(filled)
+        return payload_text(filled)
 
     return told
-
-
-def _text(mops: list[list[object]]) -> str:
-    return json.dumps(mops, separators=(",", ":"))
 
 
 def number(value: int) -> bytes:

@@ -111,12 +111,12 @@ class PgbenchWorkload(ApplicationWorkload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Create the tables if needed, copy the scripts to the host, and return the single worker's configuration."""
+        from outlast.plugins.postgres._own_data.section import DATA
         from outlast.plugins.postgres.clients.sql_load import create_tables
-        from outlast.plugins.postgres.section import _DATA
 
         settings = self._settings(spec.params)
         scripts = _scripts(settings)
-        if not scripts and not _DATA.of(context.cluster.spec):
+        if not scripts and not DATA.of(context.cluster.spec):
             await create_tables(self, context.cluster)
         elif not scripts or (not settings.setup and any(b"pgbench_" in text for _, text, _ in scripts)):
             await create_tables(self, context.cluster, [_UNLESS_LOADED])
@@ -161,9 +161,9 @@ class PgbenchWorkload(ApplicationWorkload):
 
     def heard(self, line: str) -> Outcome | None:
         """Return OK for a progress line with transactions, FAIL for one without, and None for any other line."""
-        from outlast.plugins.postgres.clients._pgbench_worker import _PROGRESS
+        from outlast.plugins.postgres.clients._pgbench_worker import PROGRESS_LINE
 
-        progress = _PROGRESS.match(line)
+        progress = PROGRESS_LINE.match(line)
         if progress is None:
             return None
         return Outcome.OK if float(progress[2]) > 0 else Outcome.FAIL

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar, Final, NamedTuple, Protocol, runtime_checkable
+from collections.abc import Sequence
+from typing import ClassVar, Final, NamedTuple, Protocol, runtime_checkable
 
 from outlast.plugins.postgres.servers._start_time import SERVER_START
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
@@ -75,13 +75,6 @@ class SendsSql(Protocol):
     statement: ClassVar[str]
     tables: ClassVar[tuple[str, ...]]
     values_sql: ClassVar[str]
-
-
-@runtime_checkable
-class _AdaptsStatement(Protocol):
-    """A workload whose statement depends on its parameters."""
-
-    def _statement_with(self, params: Mapping[str, Any]) -> str: ...
 
 
 @runtime_checkable

@@ -1,0 +1,17 @@
+"""Reads YAML as Patroni and etcd do: the last of several equal keys counts."""
+
+from __future__ import annotations
+
+from outlast.config.document import Document
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers.draft import Draft
+
+
+def last_key_wins(source: Source, draft: Draft) -> Document:
+    """Return the YAML of a program that accepts duplicate keys, with a warning for each. Raises ConfigError."""
+    repeated: list[tuple[str, int]] = []
+    document = source.yaml(repeated)
+    for key, line in repeated:
+        text = f"duplicate key {shown(key)}: only the last value counts, in your cluster and in the lab"
+        draft.warn(At(source.file, line, key), text, harmless=True)
+    return document

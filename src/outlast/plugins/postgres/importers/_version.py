@@ -1,0 +1,20 @@
+"""Finds the PostgreSQL version that a draft's manager requires on this machine."""
+
+from __future__ import annotations
+
+import contextlib
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.system import PostgresSystem
+from outlast.systems.registry import system
+
+
+def managers_major(draft: Draft) -> int | None:
+    """Return the installed PostgreSQL that has the manager's extension, or None if there is none or it needs none."""
+    manager = system(draft.system)
+    if isinstance(manager, PostgresSystem) and manager.needs_extension:
+        with contextlib.suppress(UnavailableError):
+            return manager.postgres(ClusterSpec(system=draft.system)).major
+    return None

@@ -1,0 +1,32 @@
+"""How durable a server's commits are, and the statements that write a commit without changing data."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.plugins.postgres.section import POSTGRESQL
+
+# Assigning a transaction ID makes the commit write WAL even on an idle server. Outlast's own sessions do not
+# wait for a standby.
+WRITE: Final = "SELECT txid_current()"
+# The commit of WRITE is flushed by the WAL writer, which stops flushing when the clock steps back. This
+# statement also writes a WAL message, so that its backend flushes the commit itself.
+FLUSHED_WRITE: Final = f"{WRITE} FROM pg_logical_emit_message(true, 'outlast', '')"
+
+
+def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
+    """Return the durability level of a primary with these settings, as ``NodeObservation`` records it.
+
+    PostgreSQL accepts any spelling of a boolean for synchronous_commit. "" stands for the default, which is on.
+    """
+    if synchronous_commit.lower() in ("off", "false", "no", "0"):
+        return "off"
+    if not synchronous_standby_names:
+        return "async"
+    return "local" if synchronous_commit.lower() == "local" else "sync"
+
+
+def commits_async(spec: ClusterSpec) -> bool:
+    """Return whether the cluster file turns synchronous_commit off."""
+    return durability(str(POSTGRESQL.of(spec).parameters.get("synchronous_commit")), "") == "off"
