@@ -201,7 +201,9 @@ def collect(into: type, *options: Decorator) -> Decorator:
         def call(**values: Any) -> object:
             if builds := values.pop("builds", ()):  # --bin is short for --set
                 values["sets"] += builds
-            is_new_lab = "sets" in values and not (values.get("lab") or values.get("dsn"))
+            is_new_lab = "sets" in values and not any(
+                map(values.get, ("lab", "dsn", "compose", "kubernetes"))
+            )
             if is_new_lab and values.pop("accept_differences", False):
                 values["sets"] += (_ACCEPT_ON,)
             names = [field.name for field in fields(into) if field.name in values]

@@ -31,7 +31,7 @@ from outlast.run.request import RunRequest
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs, require_sound_route
-from outlast.systems.safety import GuardsFaults, within_limits
+from outlast.systems.safety import ConfinesLoad, GuardsFaults, within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
 from outlast.timeout_scaling import unscaled
 
@@ -109,6 +109,9 @@ class ClusterSubject(Subject):
                         f"{missing}; refusing to start unless that changes within {settle_s:g} s"
                     )
                 await wait_until_ready(self.cluster, unscaled(settle_s))
+                if isinstance(self.cluster, ConfinesLoad):
+                    # This learns the clients' own synchronous_commit, which the observations below depend on.
+                    await self.cluster.prepare_load(self.prepared.drill.workloads())
                 if self.prepared.drill.checks.get(STILL_WORKS, True):
                     await self.feature_watch.observe_before(self.cluster)
             async with self.observer.running():

@@ -64,4 +64,7 @@ def _volume(claim: Resource, directory: Path) -> Resource:
         "claimRef": {key: metadata[key] for key in ("namespace", "name", "uid")},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
     }
-    return resource("v1", "PersistentVolume", _name_for(claim), spec=spec)
+    volume = resource("v1", "PersistentVolume", _name_for(claim), spec=spec)
+    # Without this, Kubernetes tries to delete the volume itself, and marks it as failed.
+    volume["metadata"]["annotations"] = {"pv.kubernetes.io/provisioned-by": PROVISIONER}
+    return volume

@@ -140,3 +140,26 @@ def test_a_base_and_its_patch_are_refused_instead_of_guessed():
 def test_a_cluster_without_a_name_is_refused():
     with pytest.raises(ConfigError, match=r"db.yaml:2.*has no name"):
         _ = manifest_of(HEAD.replace("name: shop", "name: ")).cluster
+
+
+@pytest.mark.parametrize(("value", "is_decisive"), [("disabled", True), ("enabled", False)])
+def test_a_copy_without_the_annotation_that_pauses_the_operator_cannot_pass(value, is_decisive):
+    text = HEAD.replace("name: shop", f"name: shop, annotations: {{cnpg.io/reconciliationLoop: {value}}}")
+    _, (difference,) = copy_of(text)
+    assert difference.decisive is is_decisive
+
+
+@pytest.mark.parametrize(
+    "stated", ["", "  affinity:\n    tolerations:\n      - key: dedicated\n        operator: Exists\n"]
+)
+def test_a_toleration_becomes_a_patch_that_keeps_the_others(stated):
+    manifest, path = manifest_of(HEAD + stated), ("spec", "affinity", "tolerations")
+    wanted = [
+        *(manifest.cluster.get(*path) or ()),
+        {"key": "node.kubernetes.io/unreachable", "operator": "Exists"},
+    ]
+    fixed = manifest.with_values(manifest.edits_for(path, wanted))
+    (change,) = manifest.patch_to(fixed)
+    assert fixed.cluster.get(*path) == wanted
+    assert "node.kubernetes.io/unreachable" in change.diff
+    assert "dedicated" not in change.diff

@@ -135,7 +135,6 @@ def _command(sources: tuple[str, ...], options: AssessOptions) -> list[str]:
     stated = given(
         ("--kubernetes", options.kubernetes),
         ("--cluster", options.cluster),
-        *(("--allow", grant) for grant in options.allow),
         *(("--compose", file) for file in options.compose),
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),

@@ -8,6 +8,8 @@ from outlast.errors import ConfigError
 class UnrenderedError(ConfigError):
     """A file holds a placeholder where a value should be."""
 
+    _has_own_kind = False
+
 
 class UnknownFormatError(ConfigError):
     """No importer recognises a file."""

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast.errors import HostError, UnavailableError
-from outlast.hosts.attached._start_errors import NoRelayError as _NoRelayError
+from outlast.hosts.attached._start_errors import NoRelayError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
@@ -199,7 +199,7 @@ class RelayPod:
             self.tunnel = await Tunnel.open(f"the relay pod {self.name}", access)
         except HostError as error:
             output, lacks_python = error.message, False
-            if isinstance(error, _NoRelayError):
+            if isinstance(error, NoRelayError):
                 output, lacks_python = error.output, error.lacks_python
             refusal = self._kubectl.error(("exec", self.name), output)
             if refusal.failure is not KubectlFailure.OTHER:

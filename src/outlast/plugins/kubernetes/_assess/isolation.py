@@ -87,9 +87,9 @@ _CLAIM_KEPT: Final = (
 _SCRIPTS: Final = ("postInitSQL", "postInitApplicationSQL", "postInitTemplateSQL")
 
 _HARMLESS_VARIABLE: Final = re.compile(r"TZ|LANG|LC_[A-Z]+|GO[A-Z]+|MALLOC_[A-Z_]+|LD_LIBRARY_PATH")
-_HARMLESS_ANNOTATION: Final = re.compile(
-    r"(alpha\.)?cnpg\.io/(?!hibernation|fencedInstances|podPatch|reconcil)"
-)
+_OPERATOR_ANNOTATION: Final = re.compile(r"(alpha\.)?cnpg\.io/")
+_STEERING_ANNOTATION: Final = re.compile(r"cnpg\.io/(hibernation|fencedInstances|podPatch|reconcil)")
+"""These stop the operator or the servers, or can change anything in a pod."""
 _ACTIVE_LABEL: Final = re.compile(r"identity|aadpodid|inject|istio|velero|backup|argocd|fluxcd")
 """Labels to which another controller reacts. The others stay, because placement rules may select them."""
 _OUTSIDE_LOGIN: Final = re.compile(r"\s(ldap|radius|oauth|gss|pam)(\s|$)")
@@ -185,7 +185,12 @@ def _start_empty(cluster: ResourceCopy) -> None:
 
 def _isolate_metadata(copy: ResourceCopy, path: Path) -> None:
     instead = "left out, so that no other controller acts on the copy"
-    copy.remove_where((*path, "annotations"), lambda key: not _HARMLESS_ANNOTATION.match(str(key)), instead)
+    annotations = (*path, "annotations")
+    for entry in copy.entries(*annotations):
+        if _STEERING_ANNOTATION.match(str(entry[-1])):
+            is_set = copy.get(*entry) not in ("off", "enabled", "[]")  # these values are the defaults
+            copy.remove(entry, "the operator runs the copy as it does by default", decisive=is_set)
+    copy.remove_where(annotations, lambda key: not _OPERATOR_ANNOTATION.match(str(key)), instead)
     copy.remove_where((*path, "labels"), lambda key: _ACTIVE_LABEL.search(str(key)), instead)
 
 

@@ -97,6 +97,13 @@ class UserManifest:
             if found.kind == kind and len(namespaces) < 2:
                 yield found
 
+    def edits_for(self, path: KeyPath, value: Any) -> dict[KeyPath, Any]:
+        """Return what to write to give a setting a value. The entries that a list already has stay as they are."""
+        stated = self.cluster.get(*path)
+        if not (stated and isinstance(stated, list) and isinstance(value, list)):
+            return {path: value}
+        return {(*path, index): entry for index, entry in enumerate(value) if entry not in stated}
+
     def with_values(self, values: Mapping[KeyPath, Any]) -> UserManifest:
         """Return the files with values of the Cluster set. Raises NotEditableError."""
         if not values:

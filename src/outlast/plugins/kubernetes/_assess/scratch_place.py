@@ -35,6 +35,7 @@ from outlast.systems.assessment import FailureMode
 _RELAY_IMAGE: Final = "kubernetes.relay_image"
 _SECONDS_MAX: Final = 2**31 - 1
 _APPLY: Final = "Apply the changed Cluster as usual. The operator changes the running instances by itself."
+_BY_HAND: Final = "Outlast cannot make a patch for {file}, so set these values there yourself."
 _RENDERED: Final = (
     "The manifest came from standard input, so set these values in the files that it is rendered from."
 )
@@ -225,7 +226,9 @@ class _ManifestCopyPlace(KubernetesPlace):
     def _fixed(self, fix: Mapping[str, object]) -> UserManifest:
         """Return the user's files with a fix. Raises UnavailableError."""
         values: dict[KeyPath, Any] = dict(self._corrections) if REVIEW_KEY in fix else {}
-        values |= {tuple(path.split(".")): value for path, value in fix.items() if path != REVIEW_KEY}
+        for setting, value in fix.items():
+            if setting != REVIEW_KEY:
+                values |= self._manifest.edits_for(tuple(setting.split(".")), value)
         try:
             return self._manifest.with_values(values)
         except NotEditableError:
@@ -234,7 +237,7 @@ class _ManifestCopyPlace(KubernetesPlace):
     def _changes(self, fix: Mapping[str, object]) -> tuple[ConfigChange, ...]:
         try:
             patch = self._manifest.patch_to(self._fixed(fix))
-        except (NotEditableError, UnavailableError):  # the report shows the settings themselves
-            return ()
+        except (NotEditableError, UnavailableError):
+            return (ConfigChange("", "", (_BY_HAND.format(file=self._manifest.cluster.file), _APPLY)),)
         is_rendered = self._manifest.cluster.file == STANDARD_INPUT
         return (*patch, ConfigChange("", "", (_RENDERED, _APPLY) if is_rendered else (_APPLY,)))

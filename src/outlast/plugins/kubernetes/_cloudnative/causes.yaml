@@ -139,3 +139,31 @@ rules:
       - {log: postgresql, node: subject, at: start, match: 'received smart shutdown request'}
       - {log: postgresql, node: subject, lasting: true, timer: true, match: 'the database system is shutting down'}
     remedy: [*no-smart-shutdown]
+
+  - id: isolated-standby-still-required
+    explains: [outage]
+    facts: [primary-stayed]
+    settings: {sync: 'on|strict|quorum'}
+    cause: >-
+      Commits on {node} waited for a synchronous standby that was cut off. Its pod stayed ready, so the operator did not
+      take it out of synchronous_standby_names.
+    when:
+      - {log: fault, node: other, lasting: true, timer: true, match: '^net_partition'}
+      - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
+    remedy:
+      - text: Run at least one more standby than a commit waits for.
+        risk: none
+
+  - id: failover-delayed
+    explains: [outage]
+    facts: [new-primary]
+    settings: {spec.failoverDelay: '[1-9]\d+'}
+    cause: The operator waited for spec.failoverDelay before it replaced {node}; {outcome}.
+    when:
+      - {log: cloudnative-pg, node: other, at: second-half, match: 'INFO: Acquiring primary lease'}
+    unless:
+      - {log: fault, match: '^(switchover|rolling_update|pod_evict|node_drain)'}
+    timer: spec.failoverDelay
+    remedy:
+      - text: Lower spec.failoverDelay.
+        risk: A brief failure of the primary then causes a failover.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from outlast.history.assessment import FindingKind
@@ -81,9 +81,10 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
     spare = settings[keys.INSTANCES] - 1 - settings.required_standbys
     if spare < 1 and "pooler_delete" not in faults:
         yield Remedy({keys.INSTANCES: max(3, settings.required_standbys + 2)}, _MORE_INSTANCES)
+    if "isolated-standby-still-required" in symptom.causes:
+        yield Remedy({keys.INSTANCES: settings[keys.INSTANCES] + 1}, _MORE_INSTANCES)
     if "kubelet-lost" in symptom.causes:
-        others = [entry for entry in settings[keys.TOLERATIONS] if entry.get("key") != _EVICT_SOONER["key"]]
-        yield Remedy({keys.TOLERATIONS: [*others, _EVICT_SOONER]}, _EARLY_EVICTION)
+        yield Remedy({keys.TOLERATIONS: _with_early_eviction(settings[keys.TOLERATIONS])}, _EARLY_EVICTION)
     if "smart-shutdown" in symptom.causes:
         yield _NO_SMART_SHUTDOWN
     if symptom.drill.timeline[0].on == "primary" and faults.isdisjoint(
@@ -97,3 +98,9 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
         excess_s = (symptom.outage_s or 0.0) - (symptom.rto_s or 0.0)
         if not settings.smart_shutdown_s and excess_s <= settings.liveness_s - _QUICK_LIVENESS_S:
             yield _QUICK_LIVENESS
+
+
+def _with_early_eviction(tolerations: Sequence[Mapping[str, object]]) -> list[Mapping[str, object]]:
+    """Replace the toleration of an unreachable node, or add one at the end."""
+    changed = [_EVICT_SOONER if entry.get("key") == _EVICT_SOONER["key"] else entry for entry in tolerations]
+    return changed if _EVICT_SOONER in changed else [*changed, _EVICT_SOONER]

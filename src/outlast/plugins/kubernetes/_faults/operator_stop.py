@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Effect, Injection
-from outlast.history.history import JSON
+from outlast.faults.base import Effect, End, Injection
+from outlast.history.history import JSON, Ending
 from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes._operator import find_operator, operator_pods
@@ -63,6 +63,11 @@ class OperatorStop(KubernetesFault):
         if pods := await operator_pods(in_kubernetes(cluster).kubectl):
             return Effect(False, f"the operator's pod {pods[0].name} is running")
         return Effect(True, "the operator has no running pod")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Detect that something else, such as a GitOps controller, has started the operator again."""
+        effect = await self.effective(cluster, injection)
+        return None if effect.bit else End(Ending.LEAKED, effect.words)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Scale the Deployment back, unless something else has done so."""

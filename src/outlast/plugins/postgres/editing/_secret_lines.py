@@ -15,9 +15,12 @@ _SUSPECT: Final = re.compile(
 )
 """A line that may hold a secret or introduce one. Context is optional, so this errs on the side of hiding."""
 _UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")
+_TAINT: Final = re.compile(r"\bkey\"?: *\"?node\.kubernetes\.io/[a-z-]+")
+"""The key of a toleration for one of Kubernetes's own taints."""
 
 
 def holds_secret(line: str) -> bool:
+    line = _TAINT.sub("", line)
     names = re.findall(r"([\w-]+)[\"']?\s*[=:]", line)
     return without_secrets(line) != line or any(map(is_secret, names)) or bool(_UNPRINTABLE.search(line))
 
