@@ -96,7 +96,7 @@ spec:
     pvcTemplate:
       accessModes: [ReadWriteOnce]
       volumeName: production-volume
-      dataSource: {kind: PersistentVolumeClaim, name: production-claim}
+      dataSource: {apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: production-snapshot}
   backup:
     barmanObjectStore:
       destinationPath: s3://production-backups
