@@ -74,11 +74,20 @@ def test_a_production_manifest_runs_without_its_secrets_and_through_its_pooler(c
     assert not cluster.api.kubectl("get", "namespace", "production", "--ignore-not-found")
 
 
+@pytest.mark.timeout(900)
+def test_a_single_instance_is_restarted(cluster):
+    Path("db.yaml").write_text(DEFAULT.replace("instances: 3", "instances: 1"))
+    done = outlast(*ON_A_COPY, "--only", "postgres-kill", "--json", timeout_s=700)
+    assert done.json["selected_verdict"] == "pass", done.err
+    assert done.json["tested"][0]["outage_s"] > 1
+
+
 def test_a_misspelt_key_is_refused_in_the_words_of_the_api_server(cluster):
     Path("db.yaml").write_text(DEFAULT + "  smartShutdownTimout: 0\n")
     done = outlast(*ON_A_COPY)
     assert done.code == 64
     assert "smartShutdownTimout" in done.err
+    assert "--validate=false" not in done.err
 
 
 @pytest.mark.timeout(900)

@@ -163,3 +163,16 @@ def test_a_toleration_becomes_a_patch_that_keeps_the_others(stated):
     assert fixed.cluster.get(*path) == wanted
     assert "node.kubernetes.io/unreachable" in change.diff
     assert "dedicated" not in change.diff
+
+
+def test_a_copy_without_the_external_synchronous_standby_cannot_pass():
+    synchronous = "{method: first, number: 1, standbyNamesPre: [remote]}"
+    spec, (difference,) = copy_of(HEAD + f"  postgresql: {{synchronous: {synchronous}}}\n")
+    assert spec["postgresql"]["synchronous"]["standbyNamesPre"] == ["remote"]
+    assert difference.decisive
+
+
+def test_a_pooler_of_no_cluster_is_found():
+    pooler = "---\napiVersion: postgresql.cnpg.io/v1\nkind: Pooler\nmetadata: {name: %s}\nspec: {cluster: {name: %s}}\n"
+    manifest = manifest_of(HEAD + pooler % ("ours", "shop") + pooler % ("stray", "shops"))
+    assert [found.name for found in manifest.stray_poolers] == ["stray"]

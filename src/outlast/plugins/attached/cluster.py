@@ -59,6 +59,8 @@ class AttachedServers(FeaturedServers):
     _features_wait_s = RETRY_WAIT_S
     relayed_timeouts: tuple[str, ...] | None = None
     """If all connections go through a relay, the client timeouts that still work. Otherwise None."""
+    _needs_candidate = True
+    """Whether a fault is refused unless a standby could take over. A scratch copy of a single server has none."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab

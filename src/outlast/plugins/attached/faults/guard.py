@@ -152,6 +152,8 @@ class GuardedFault(Fault):
 
     async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
         """Raise UnavailableError unless a standby could take over. One that fails the test counts as down."""
+        if not self._cluster._needs_candidate:
+            return
         targets = set(injection.targets)
         if targets and view.primary not in targets and targets <= set(self._cluster.machines.broken):
             return  # these nodes already count as down

@@ -71,6 +71,8 @@ class KubernetesInPlace(InPlace, KubernetesPlace):
     def obstacle(self, failure: FailureMode) -> str:
         """A fault that reaches beyond the namespace must be allowed by its name."""
         cluster = self.cluster()
+        if len(cluster.spec.nodes) == 1:
+            return "no standby could take over from your only instance; assess a copy with --kubernetes"
         for fault in wide_faults(failure):
             if f"faults={fault}" not in cluster.attached.allow:
                 return f"it reaches beyond the namespace; add --allow faults={fault} to your outlast attach command"

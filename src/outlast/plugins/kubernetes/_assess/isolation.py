@@ -145,6 +145,10 @@ def _isolate_cluster(cluster: ResourceCopy) -> None:
     cluster.remove_where(("spec", "env"), _is_unsafe_variable, _LEFT_OUT)
     server = ("spec", "postgresql")
     cluster.remove_where((*server, "pg_hba"), lambda line: _OUTSIDE_LOGIN.search(str(line)), _LEFT_OUT)
+    for names in ("standbyNamesPre", "standbyNamesPost"):
+        if cluster.get(*server, "synchronous", names):
+            instead = "these standbys are absent, so only the copy's own instances confirm commits"
+            cluster.note((*server, "synchronous", names), instead, decisive=True)
     for parameter in cluster.entries(*server, "parameters"):
         if _OUTSIDE_PARAMETER.search(str(cluster.get(*parameter))):
             cluster.remove(parameter, _LEFT_OUT)

@@ -86,6 +86,17 @@ class UserManifest:
         return [pooler for pooler in poolers if pooler.get("spec", "cluster", "name") == self.cluster.name]
 
     @property
+    def stray_poolers(self) -> list[ManifestResource]:
+        """The Poolers that belong to none of the Clusters."""
+        ours = [found for found in self.resources if found.group == GROUP]
+        names = [found.name for found in ours if found.kind == "Cluster"]
+        return [
+            found
+            for found in ours
+            if found.kind == "Pooler" and found.get("spec", "cluster", "name") not in names
+        ]
+
+    @property
     def write_pooler(self) -> ManifestResource | None:
         """The first Pooler that leads to the primary. The clients connect through it."""
         return next((pooler for pooler in self.poolers if pooler.get("spec", "type") in (None, "rw")), None)

@@ -31,6 +31,7 @@ LOG: Final = logging.getLogger(__name__)
 
 _APPLY_TIMEOUT_S: Final = 60.0
 _REMOVAL_TIMEOUT_S: Final = 120.0
+_VOLUME_TIMEOUT_S: Final = 20.0
 _POD_SECURITY: Final = {"pod-security.kubernetes.io/enforce": "privileged"}
 """Partitions and kills need an ephemeral container with capabilities."""
 
@@ -75,7 +76,8 @@ class ScratchCopy:
             except KubectlError as error:
                 if error.failure is not KubectlFailure.OTHER or "failed calling webhook" in error.detail:
                     raise
-                reason = f"Kubernetes rejects the {resource.kind} {resource.name}: {error.detail}"
+                detail = error.detail.partition("; if you choose to ignore these errors")[0]
+                reason = f"Kubernetes rejects the {resource.kind} {resource.name}: {detail}"
                 raise ConfigError(reason, file=resource.file, line=resource.line_of("kind")) from None
 
     async def apply(self, manifest: UserManifest, resources: Sequence[dict[str, Any]]) -> None:
@@ -96,7 +98,7 @@ class ScratchCopy:
         shutil.rmtree(lookup.lab_folder(self.name), ignore_errors=True)
         deletion = ("delete", "namespace", self.name, "--ignore-not-found")
         try:
-            await self._release_volumes()
+            volumes = await self._release_volumes()
             await self._kubectl.run(*deletion, timeout_s=_REMOVAL_TIMEOUT_S)
         except KubectlError as error:
             command = shlex.join(replace(self._kubectl, namespace="").argv(*deletion))
@@ -105,6 +107,18 @@ class ScratchCopy:
             )
         else:
             self._dismiss_janitor()
+            await self._await_deletion(volumes)
+
+    async def _await_deletion(self, volumes: Sequence[str]) -> None:
+        """Warn of volumes that their provisioner does not delete."""
+        if not volumes:
+            return
+        names = [f"persistentvolume/{name}" for name in volumes]
+        try:
+            await self._kubectl.run("wait", "--for=delete", *names, timeout_s=_VOLUME_TIMEOUT_S)
+        except KubectlError as error:
+            if error.failure is not KubectlFailure.NOT_FOUND:
+                LOG.warning("warning: check that the copy's volumes are deleted: %s", ", ".join(volumes))
 
     def _dismiss_janitor(self) -> None:
         while self._undo:
@@ -114,8 +128,9 @@ class ScratchCopy:
         listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": resources}).encode()
         await self._kubectl.run("apply", "--filename=-", *options, stdin=listed, timeout_s=_APPLY_TIMEOUT_S)
 
-    async def _release_volumes(self) -> None:
-        """Have the volumes that were made for the copy deleted with it, even if their class retains volumes."""
+    async def _release_volumes(self) -> list[str]:
+        """Have the copy's new volumes deleted with it, even if their class retains volumes. Return their names."""
+        released = []
         for claim in await self._kubectl.items("persistentvolumeclaims"):
             name = dig(claim, "spec.volumeName")
             if name != f"pvc-{claim['metadata']['uid']}":
@@ -130,6 +145,9 @@ class ScratchCopy:
                 LOG.warning(
                     "note: the volume %s remains afterwards if its storage class retains volumes", name
                 )
+            else:
+                released.append(name)
+        return released
 
     async def _attach(self, manifest: UserManifest) -> None:
         """The clients log in as the database's owner, so that the settings of that role and database apply."""

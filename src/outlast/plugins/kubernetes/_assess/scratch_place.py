@@ -14,6 +14,7 @@ from outlast.config.document import kind_of
 from outlast.config.formats.base import Path as KeyPath
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history._lab_differences import described
 from outlast.history._review import REVIEW_KEY, ReviewItem
 from outlast.history.assessment import ConfigChange
@@ -28,6 +29,7 @@ from outlast.plugins.kubernetes._assess.manifest import STANDARD_INPUT, UserMani
 from outlast.plugins.kubernetes._assess.place import NODE_CUTS, KubernetesPlace, wide_faults
 from outlast.plugins.kubernetes._assess.scratch_copy import ScratchCopy
 from outlast.plugins.kubernetes._cloudnative.settings import INSTANCES, ClusterSettings, stated_settings
+from outlast.plugins.kubernetes.cluster import KubernetesCluster
 from outlast.plugins.kubernetes.discovery.source import KUBERNETES, parse_source
 from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.systems.assessment import FailureMode
@@ -137,6 +139,11 @@ class _ManifestCopyPlace(KubernetesPlace):
             f"the namespace {name} belongs to another assessment; if none is running, delete it"
             for name in facts.leftovers
         ]
+        warnings += [
+            f"{stray.file}:{stray.line_of('spec', 'cluster', 'name')}: the Pooler {stray.name} is left out, "
+            "because it names no Cluster in these files"
+            for stray in manifest.stray_poolers
+        ]
         files = tuple(source.file for source in manifest.sources)
         self._copy = self._new_copy()
         self._applied: Mapping[str, object] | None = None
@@ -144,6 +151,18 @@ class _ManifestCopyPlace(KubernetesPlace):
         super().__init__(
             self._copy.name, AssessedCluster(spec, tuple(warnings), files, self._changes), {}, request
         )
+
+    def cluster(self) -> KubernetesCluster:
+        cluster = super().cluster()
+        cluster._needs_candidate = len(cluster.spec.nodes) > 1
+        return cluster
+
+    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
+        """Return the whole plan, and show how the copy will differ."""
+        for decisive in (True, False):
+            for line in described(self.subject.spec.differences, decisive=decisive):
+                self.request.progress(f"differs: {line}")
+        return plan
 
     def failure_list(self, spec: ClusterSpec) -> FailureList:
         return FailureList.of_cloudnative(spec)
@@ -168,9 +187,6 @@ class _ManifestCopyPlace(KubernetesPlace):
         """Start the copy. Raises ConfigError for a manifest that Kubernetes rejects, or PlaceUnusableError."""
         self.request.progress(f"starting a copy in the namespace {self.lab}")
         await self._copy.create(self._manifest)
-        for decisive in (True, False):
-            for line in described(self.subject.spec.differences, decisive=decisive):
-                self.request.progress(f"differs: {line}")
         try:
             await self._apply({})
         except OutlastError as error:  # not a verdict: the isolation of the copy may be the reason
