@@ -62,9 +62,9 @@ def test_each_removal_is_a_difference_with_its_line_and_without_its_value():
         difference.yours for difference in differences
     }
     assert not any("production" in difference.yours + difference.lab for difference in differences)
-    # Only SQL that is left out can change how commits survive.
-    assert all("postInit" in difference.yours for difference in differences if difference.decisive)
-    assert sum(difference.decisive for difference in differences) == 3
+    decisive = [difference.yours for difference in differences if difference.decisive]
+    assert ["postInit" in setting for setting in decisive] == [True, True, True, False]
+    assert decisive[-1].startswith("spec.template.spec.containers of the Pooler")
 
 
 def test_a_default_manifest_is_copied_as_it_is():
@@ -176,3 +176,31 @@ def test_a_pooler_of_no_cluster_is_found():
     pooler = "---\napiVersion: postgresql.cnpg.io/v1\nkind: Pooler\nmetadata: {name: %s}\nspec: {cluster: {name: %s}}\n"
     manifest = manifest_of(HEAD + pooler % ("ours", "shop") + pooler % ("stray", "shops"))
     assert [found.name for found in manifest.stray_poolers] == ["stray"]
+
+
+POOLER = "---\napiVersion: postgresql.cnpg.io/v1\nkind: Pooler\nmetadata: {name: p}\nspec:\n  cluster: {name: shop}\n"
+POLICY = "---\napiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: rules}\n"
+BUDGET = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: never}\n"
+
+
+@pytest.mark.parametrize(
+    ("more", "is_decisive"),
+    [
+        ("  bootstrap: {initdb: {import: {type: microservice}}}", False),
+        ("  bootstrap: {initdb: {import: {postImportApplicationSQL: [SELECT 1]}}}", True),
+        ("  bootstrap: {initdb: {postInitSQL: [ALTER ROLE batch SET synchronous_commit = off]}}", True),
+        ("  bootstrap: {initdb: {postInitSQL: [ALTER ROLE app SET synchronous_commit = off]}}", False),
+        (POOLER + "  template: {spec: {initContainers: [{name: wait}]}}", True),
+        (POOLER + "  template: {spec: {containers: [{name: tunnel}]}}", True),
+        (POOLER + "  template: {spec: {containers: [{name: pgbouncer, lifecycle: {preStop: {}}}]}}", True),
+        (POOLER + "  template: {spec: {containers: [{name: pgbouncer, env: [{name: A}]}]}}", False),
+        (POLICY + "spec: {podSelector: {}}", True),
+        (POLICY + "spec: {podSelector: {matchLabels: {cnpg.io/podRole: instance}}}", True),
+        (POLICY + "spec: {podSelector: {matchLabels: {cnpg.io/cluster: billing}}}", False),
+        (POLICY + "spec: {podSelector: {matchLabels: {app: web}}}", False),
+        (BUDGET + "spec: {selector: {matchLabels: {cnpg.io/cluster: shop}}}", True),
+    ],
+)
+def test_what_the_copy_lacks_is_decisive_if_it_could_change_a_result(more, is_decisive):
+    _, differences = copy_of(f"{HEAD}{more}\n")
+    assert any(difference.decisive for difference in differences) is is_decisive

@@ -252,3 +252,15 @@ def test_perconas_switch_for_backups_is_named():
         "  backups:\n", "  backups:\n    enabled: false\n"
     )
     assert review(text)["no-backup"].summary.startswith("spec.backups.enabled is off")
+
+
+@pytest.mark.parametrize(
+    ("annotation", "rule"),
+    [
+        ("""alpha.cnpg.io/livenessPinger: '{"enabled": false}'""", "primary-not-fenced"),
+        ("alpha.cnpg.io/failoverQuorum: 'false'", "no-failover-quorum"),
+    ],
+)
+def test_an_older_annotation_overrides_its_field(annotation, rule):
+    assert rule not in review(CLOUDNATIVE)
+    assert rule in review(annotated(CLOUDNATIVE, annotation))

@@ -119,8 +119,8 @@ def test_zalandos_placement_is_unknown_without_the_operators_configuration():
 @pytest.mark.parametrize(
     ("text", "rto_s", "severity"),
     [
-        (CLOUDNATIVE, 85, None),
-        (CLOUDNATIVE, 80, "warning"),
+        (CLOUDNATIVE, 115, None),
+        (CLOUDNATIVE, 110, "warning"),
         (CLOUDNATIVE + "  failoverDelay: 60\n", 60, "error"),
         (ZALANDO, 40, None),
         (ZALANDO, 30, "warning"),
@@ -312,7 +312,7 @@ def test_standard_input_takes_a_rendered_chart(monkeypatch, form):
     if form == "list":
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": list(map(yaml.safe_load, documents))})
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
-    done = outlast_in_process("assess", "-", "--review-only", "--json", "--rto", "90s")
+    done = outlast_in_process("assess", "-", "--review-only", "--json", "--rto", "2m")
     (item,) = json.loads(done.out)["review"]
     assert (done.code, done.err, item["file"], item["rule"]) == (1, "", "-", "commit-skips-standby")
     assert "synchronous_commit" in text.splitlines()[item["line"] - 1]

@@ -21,11 +21,13 @@ class ExcludedFailure:
 
     Attributes:
         shortens_list: Whether its absence rules out a pass. Otherwise only a lab can test it.
+        is_optional: Whether a fix counts as verified without it, because it reaches beyond the assessed cluster.
     """
 
     failure: FailureMode
     reason: str
     shortens_list: bool
+    is_optional: bool = False
 
 
 @dataclass(frozen=True, slots=True)

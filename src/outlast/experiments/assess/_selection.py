@@ -23,11 +23,13 @@ class FailureSelection:
         only: The failures to run, or () for all. Leaving one out rules out a pass.
         accepted: The failures that run, but neither fail the assessment nor call for a fix.
         skipped: The failures to leave out. That rules out a pass.
+        not_allowed: The optional failures that the place does not run. That rules out a pass, but not a verified fix.
     """
 
     only: tuple[str, ...] = ()
     accepted: tuple[str, ...] = ()
     skipped: tuple[str, ...] = ()
+    not_allowed: tuple[str, ...] = ()
 
     @property
     def is_shortened(self) -> bool:

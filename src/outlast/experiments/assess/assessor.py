@@ -268,8 +268,11 @@ class Assessor:
                         f"{left.failure.drill.name} cannot be tested: {left.reason}", key=option
                     )
         self._excluded = excluded
-        skipped = [left.failure.drill.name for left in excluded if left.shortens_list]
-        self._selection = replace(selection, skipped=(*selection.skipped, *skipped))
+        skipped = [
+            left.failure.drill.name for left in excluded if left.shortens_list and not left.is_optional
+        ]
+        optional = tuple(left.failure.drill.name for left in excluded if left.is_optional)
+        self._selection = replace(selection, skipped=(*selection.skipped, *skipped), not_allowed=optional)
         if len(excluded) == len(failures) > 0:
             lines = [f"{left.failure.drill.name}: {left.reason}" for left in excluded if left.shortens_list]
             raise UnavailableError(f"no failure can be tested {place.title}", hint="\n".join(lines) or None)

@@ -23,6 +23,7 @@ from outlast.experiments.assess.outcome import RunOutcome
 from outlast.history._lab_differences import LabDifference
 from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
+from outlast.history.wording import joined
 from outlast.report._sentence import sentence
 
 Ended = Literal["complete", "budget", "interrupted", "stopped"]
@@ -314,10 +315,12 @@ def _success(after: Sequence[FailureCase]) -> str:
     excused = sum(
         any(finding._is_risk or finding._is_accepted_by_name for finding in case.findings()) for case in after
     )
+    not_run = after[0]._selection.not_allowed
+    caveat = f". It was not tested with {joined(not_run)}" if not_run else ""
     if excused:
         met = f"{len(after) - excused} of the {len(after)} failures met your objectives"
-        return f"With this change, {met}. The rest are accepted, or are remaining risks"
-    return f"With this change, all {len(after)} failures met your objectives"
+        return f"With this change, {met}. The rest are accepted, or are remaining risks{caveat}"
+    return f"With this change, all {len(after)} failures met your objectives{caveat}"
 
 
 def _does_no_harm(cases: Sequence[FailureCase]) -> bool:

@@ -26,6 +26,8 @@ SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
 """With Kubernetes's defaults, the earliest and the latest that the pods of a lost node stop being ready."""
+STATUS_TIMEOUT_S: Final = 30
+"""The operator asks every instance for its status before each step, and waits for one that is unreachable."""
 PROMOTION_S: Final = 15
 """From the operator's decision until the Service leads to the new primary, apart from the lease."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
@@ -182,10 +184,12 @@ class CloudNativeCluster(OperatedCluster):
         lease_s = self.values.integer("spec", "primaryLease", "leaseDurationSeconds", default=15)
         noticed_s = NODE_LOSS_NOTICED_S[1]
         parts = (
-            f"up to {noticed_s} s until Kubernetes gives up the node, {delay.value:g} s of failoverDelay, "
+            f"up to {noticed_s} s until Kubernetes gives up the node, {STATUS_TIMEOUT_S} s in which the operator "
+            f"waits for its answer, {delay.value:g} s of failoverDelay, "
             f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), and {PROMOTION_S} s for the promotion"
         )
-        return FailoverWait(delay, delay.value, noticed_s + delay.value + lease_s + PROMOTION_S, parts)
+        longest_s = noticed_s + STATUS_TIMEOUT_S + delay.value + lease_s + PROMOTION_S
+        return FailoverWait(delay, delay.value, longest_s, parts)
 
     @property
     def disabled_failover(self) -> FileSetting | None:

@@ -12,8 +12,8 @@ from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.plugins._deployment.formats.manifests import ManifestResource
 from outlast.plugins._deployment.formats.settings import MANIFEST, FileSetting
 
-_OTHER_PLACEHOLDER: Final = re.compile(r"<[^<>\n]+>|\{[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{")
-"""As in a tutorial, a format string, or a file that SOPS has encrypted."""
+_OTHER_PLACEHOLDER: Final = re.compile(r'<[^<>\n]+>|\{(?!\s*")[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{')
+"""As in a tutorial, a format string, or a file that SOPS has encrypted. A JSON object is none."""
 _QUANTITY: Final = re.compile(r"(\d{1,20}(?:\.\d+)?)(?:([kKMGTP])(i?))?")
 
 

@@ -9,6 +9,7 @@ from typing import Final
 from outlast.config import ClusterSpec
 from outlast.config.loader import stored_drill
 from outlast.history.assessment import UntestedItem
+from outlast.plugins._deployment.operators.cloudnative import STATUS_TIMEOUT_S
 from outlast.plugins.kubernetes._cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
 from outlast.plugins.kubernetes._faults.rolling_update import SUPERVISED
 from outlast.plugins.kubernetes.operators.cloudnative import NODE_LOSS_S
@@ -26,8 +27,6 @@ _ONSET_S: Final = 5
 """By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
 _AFTERWARDS_S: Final = 15
 """How long the workload goes on after that wait, unless the cluster is healthy sooner."""
-_OPERATOR_TIMEOUTS_S: Final = 30
-"""CloudNativePG asks every instance for its status before each step, and waits for one that is unreachable."""
 _OPERATOR_DOWN_S: Final = 20
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (
@@ -114,7 +113,7 @@ class FailureList:
         """How much longer a failover may take if the primary is unreachable instead of stopped."""
         if self.cloudnative is None:
             return 0
-        return max(NODE_LOSS_S, self.cloudnative.liveness_s) + _OPERATOR_TIMEOUTS_S
+        return max(NODE_LOSS_S, self.cloudnative.liveness_s) + STATUS_TIMEOUT_S
 
     @property
     def _is_supervised(self) -> bool:

@@ -6,7 +6,7 @@ A key is kept only if it is known to be safe, so that a field of a newer operato
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -14,6 +14,7 @@ from outlast.config.formats.base import Path
 from outlast.errors import ConfigError
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins.kubernetes._assess.manifest import UserManifest
+from outlast.plugins.kubernetes._assess.not_applied import not_applied
 from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
 
 _NO_BACKUP: Final = "the copy makes no backup and archives no WAL"
@@ -23,6 +24,7 @@ _OWN_SECRET: Final = "the copy has only the passwords and certificates that the 
 _NOT_EXPOSED: Final = "the copy has only Services that are internal to Kubernetes"
 _NOT_SCRAPED: Final = "the copy is not monitored"
 _LEFT_OUT: Final = "left out, because it could give the copy access to something outside its namespace"
+_MAY_DELAY: Final = "left out, although it may change how soon a pod starts or stops"
 _UNKNOWN: Final = "left out, because Outlast does not know whether it is safe"
 
 _CLUSTER_REMOVED: Final[Mapping[str, str]] = {
@@ -42,7 +44,6 @@ _CLUSTER_REMOVED: Final[Mapping[str, str]] = {
     "monitoring.enablePodMonitor": _NOT_SCRAPED,
     "monitoring.customQueriesSecret": _NOT_SCRAPED,
     "postgresql.ldap": "the copy connects to no directory server",
-    "bootstrap.initdb.import": _NO_SOURCE,
     "bootstrap.initdb.secret": _OWN_SECRET,
 }
 _CLUSTER_KEPT: Final = (
@@ -77,6 +78,11 @@ _CONTAINER_KEPT: Final = (
     *("name", "image", "imagePullPolicy", "resources", "securityContext"),
     *("livenessProbe", "readinessProbe", "startupProbe"),
 )
+_ACCESS_KEYS: Final = (
+    *("env", "envFrom", "volumes", "volumeMounts", "ports", "hostAliases", "imagePullSecrets"),
+    *("serviceAccountName", "automountServiceAccountToken", "priorityClassName"),
+)
+"""The keys of a pooler's pod or container whose absence changes no downtime."""
 _CLAIM_KEPT: Final = (
     "accessModes",
     "resources",
@@ -95,6 +101,10 @@ _ACTIVE_LABEL: Final = re.compile(r"identity|aadpodid|inject|istio|velero|backup
 _OUTSIDE_LOGIN: Final = re.compile(r"\s(ldap|radius|oauth|gss|pam)(\s|$)")
 _REACHES_OUT: Final = re.compile(
     r"dblink\w*\s*\(|create\s+(subscription|server)|\b(to|from)\s+program|\w+://|\bhost\s*=|language\s+\w+u\b",
+    re.IGNORECASE,
+)
+_ROLE_COMMIT: Final = re.compile(
+    r"ALTER\s+(?:ROLE|USER)\s+\"?([\w-]+)[^;]{0,200}?\bSET\s+synchronous_commit\s*(?:=|TO\b)\s*'?(?:off|local|false|no|0)\b",
     re.IGNORECASE,
 )
 _OUTSIDE_PARAMETER: Final = re.compile(r"\w+://|\bhost\s*=")
@@ -120,6 +130,7 @@ def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> Isolate
     _use_new_volumes(cluster, provisioned)
     _resolve_image(cluster, manifest)
     config_maps = _config_maps(cluster, manifest)
+    _note_other_roles(cluster, config_maps)
     poolers = [_isolated_pooler(ResourceCopy(pooler)) for pooler in manifest.poolers]
     for copy in (cluster, *poolers):
         _isolate_metadata(copy, ("metadata",))
@@ -129,7 +140,7 @@ def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> Isolate
         (difference for copy in copies for difference in copy.differences),
         key=lambda difference: (difference.file, difference.line or 0),
     )
-    left_out = _not_applied(manifest, copies)
+    left_out = not_applied(manifest, [copy.original for copy in copies])
     return IsolatedResources([copy.data for copy in copies], (*differences, *left_out))
 
 
@@ -139,6 +150,9 @@ def _isolate_cluster(cluster: ResourceCopy) -> None:
         cluster.remove(("spec", *setting.split(".")), instead)
     cluster.keep_only(("spec",), _CLUSTER_KEPT, _UNKNOWN, decisive=True)
     _start_empty(cluster)
+    imported = ("spec", "bootstrap", "initdb", "import")
+    cluster.remove((*imported, "postImportApplicationSQL"), "this SQL is not run", decisive=True)
+    cluster.remove(imported, _NO_SOURCE)
     _isolate_metadata(cluster, ("spec", "inheritedMetadata"))
     for role in cluster.entries("spec", "managed", "roles"):
         cluster.remove((*role, "passwordSecret"), _OWN_SECRET)
@@ -269,6 +283,20 @@ def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[Resource
     return list(copies.values())
 
 
+def _note_other_roles(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
+    """Note SQL that sets synchronous_commit for a role other than the owner, as whom the clients log in."""
+    initdb = ("spec", "bootstrap", "initdb")
+    owner = cluster.get(*initdb, "owner") or cluster.get(*initdb, "database") or "app"
+    scripts = [(cluster, (*initdb, script)) for script in _SCRIPTS] + [
+        (found, ("data",)) for found in config_maps
+    ]
+    for copy, section in scripts:
+        for path in copy.entries(*section):
+            if set(_ROLE_COMMIT.findall(str(copy.get(*path)))) - {owner, "ALL", "all"}:
+                instead = "it sets synchronous_commit for a role that the clients do not use"
+                copy.note(section, instead, decisive=True)
+
+
 def _isolated_pooler(pooler: ResourceCopy) -> ResourceCopy:
     for setting, instead in _POOLER_REMOVED.items():
         pooler.remove(("spec", setting), instead)
@@ -276,24 +304,12 @@ def _isolated_pooler(pooler: ResourceCopy) -> ResourceCopy:
     pooler.keep_only(("spec", "pgbouncer"), _PGBOUNCER_KEPT, _OWN_SECRET)
     _isolate_metadata(pooler, ("spec", "template", "metadata"))
     pod = ("spec", "template", "spec")
-    pooler.keep_only(pod, _POD_KEPT, _LEFT_OUT)
+    pooler.remove_where(pod, lambda key: key in _ACCESS_KEYS, _LEFT_OUT)
+    pooler.keep_only(pod, _POD_KEPT, _MAY_DELAY, decisive=True)
     for container in pooler.entries(*pod, "containers"):
         if pooler.get(*container, "name") == "pgbouncer":
-            pooler.keep_only(container, _CONTAINER_KEPT, _LEFT_OUT)
+            pooler.remove_where(container, lambda key: key in _ACCESS_KEYS, _LEFT_OUT)
+            pooler.keep_only(container, _CONTAINER_KEPT, _MAY_DELAY, decisive=True)
         else:
-            pooler.remove(container, "the copy runs no sidecar")
+            pooler.remove(container, _MAY_DELAY, decisive=True)
     return pooler
-
-
-def _not_applied(manifest: UserManifest, copies: list[ResourceCopy]) -> Iterator[LabDifference]:
-    """Yield one difference for each kind of resource that the copy lacks."""
-    applied = {copy.original for copy in copies}
-    first_of_kind = {found.kind: found for found in reversed(manifest.resources) if found not in applied}
-    for kind, found in sorted(first_of_kind.items()):
-        yield LabDifference(
-            file=found.file,
-            line=found.line_of("kind"),
-            yours=f"kind: {kind}",
-            lab="not applied",
-            decisive=False,
-        )

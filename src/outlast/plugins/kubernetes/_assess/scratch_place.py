@@ -159,9 +159,9 @@ class _ManifestCopyPlace(KubernetesPlace):
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
         """Return the whole plan, and show how the copy will differ."""
-        for decisive in (True, False):
+        for decisive, label in ((True, "differs decisively"), (False, "differs")):
             for line in described(self.subject.spec.differences, decisive=decisive):
-                self.request.progress(f"differs: {line}")
+                self.request.progress(f"{label}: {line}")
         return plan
 
     def failure_list(self, spec: ClusterSpec) -> FailureList:
@@ -170,7 +170,10 @@ class _ManifestCopyPlace(KubernetesPlace):
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
         """Return the list. Raises UnavailableError for a fix that cannot be written into the manifest."""
         self._fixed(ClusterSettings.of(spec).fix)
-        return super().failures(spec)
+        return [
+            replace(failure, is_optional=True) if isinstance(failure, ExcludedFailure) else failure
+            for failure in super().failures(spec)
+        ]
 
     def obstacle(self, failure: FailureMode) -> str:
         for fault in wide_faults(failure):

@@ -20,6 +20,11 @@ remedies:
       text: Set spec.postgresql.synchronous.dataDurability to required.
       risk: Writes stop while no standby is connected.
       settings: {spec.postgresql.synchronous.dataDurability: preferred}
+  asynchronous-commit:
+    - text: >-
+        Remove what lowers synchronous_commit: an entry of spec.postgresql.parameters, or SQL at bootstrap. Undo such SQL
+        on a running cluster with ALTER ROLE or ALTER DATABASE … RESET synchronous_commit.
+      risk: Commits are slower, and stall while a required standby is unavailable.
   promoted-standby-lacked-commits:
     - text: Set spec.postgresql.synchronous.failoverQuorum to true.
       risk: The operator then does not fail over unless it reaches enough standbys to find every commit.

@@ -25,6 +25,12 @@ from outlast.plugins.kubernetes._rules.checks import (
     more_instances,
 )
 
+_INITIAL_SQL: Final = (
+    ("postInitSQL",),
+    ("postInitApplicationSQL",),
+    ("postInitTemplateSQL",),
+    ("import", "postImportApplicationSQL"),
+)
 _LOWERED_COMMIT: Final = re.compile(
     r"(?:^|;)[ \t]*ALTER\s+(?:DATABASE|ROLE|USER|SYSTEM)\b[^;]{0,200}?\bSET\s+synchronous_commit\s*(?:=|TO\b)"
     r"\s*'?(?P<value>off|local|false|no|0)\b",
@@ -150,15 +156,14 @@ def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
-    """In 1.27, an annotation turns it on."""
+    """The annotation from 1.27 overrides the field."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.insists:
         return
     values, path = cluster.values, (*SYNCHRONOUS, "failoverQuorum")
-    if values.switch(*path, default=False) or not _commits_wait(cluster):
-        return
-    is_annotated = values.at("metadata", "annotations", "alpha.cnpg.io/failoverQuorum").is_on
+    annotation = values.at("metadata", "annotations", "alpha.cnpg.io/failoverQuorum")
+    is_on = annotation.is_on if annotation else values.switch(*path, default=False)
     synchronous = cluster.synchronous
-    if is_annotated or synchronous.count >= cluster.instances.value - 1:
+    if is_on or not _commits_wait(cluster) or synchronous.count >= cluster.instances.value - 1:
         return
     words = {}
     if synchronous.count <= synchronous.outside:  # the webhook would reject it
@@ -166,7 +171,7 @@ def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
             f"Raise number to {synchronous.outside + 1}, or remove standbyNamesPre and standbyNamesPost. "
             "Only then set failoverQuorum to true"
         )
-    yield Problem(values.at(*path), words)
+    yield Problem(annotation or values.at(*path), words)
 
 
 @COMMIT_SKIPS_STANDBY
@@ -175,8 +180,8 @@ def check_initial_sql(cluster: OperatedCluster) -> Iterator[Problem]:
     """It may be meant for one database or role, or have been undone since."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.count or cluster.is_replica:
         return
-    for key in ("postInitSQL", "postInitApplicationSQL", "postInitTemplateSQL"):
-        for path in cluster.values.entries("spec", "bootstrap", "initdb", key):
+    for *section, key in _INITIAL_SQL:
+        for path in cluster.values.entries("spec", "bootstrap", "initdb", *section, key):
             if match := _LOWERED_COMMIT.search(cluster.values.place(*path).text):
                 words = {"value": f"set to {match['value']} by {key}"}
                 yield Problem(cluster.values.at(*path), words, is_certain=False)

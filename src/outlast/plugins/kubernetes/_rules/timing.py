@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
@@ -9,7 +10,11 @@ from typing import Final
 from outlast.history.wording import joined
 from outlast.plugins._deployment._rules.shared import PATRONI_TIMING
 from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
-from outlast.plugins._deployment.operators.cloudnative import NODE_LOSS_NOTICED_S, CloudNativeCluster
+from outlast.plugins._deployment.operators.cloudnative import (
+    NODE_LOSS_NOTICED_S,
+    STATUS_TIMEOUT_S,
+    CloudNativeCluster,
+)
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule
@@ -64,7 +69,7 @@ def check_patroni_timing(cluster: OperatedCluster) -> Iterator[Problem]:
     cost=_EARLIER_FAILOVER,
     usual_words={"takes": "takes longer", "remedy": "Lower it", "parts": _USUAL_PARTS},
     source=_FAILOVER_SOURCE,
-    example=replace(manifest_example("  failoverDelay: 120", "  failoverDelay: 0"), rto_s=90),
+    example=replace(manifest_example("  failoverDelay: 120", "  failoverDelay: 0"), rto_s=120),
 )
 @ManifestCheck
 def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
@@ -124,7 +129,12 @@ def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     if not isinstance(cluster, CloudNativeCluster) or cluster.rto_s is None:
         return
     shutdown, wait = cluster.smart_shutdown, cluster.failover_wait
-    rest_s = wait.longest_s - NODE_LOSS_NOTICED_S[1] - (0 if cluster.has_standbys else wait.setting.value)
+    rest_s = (
+        wait.longest_s
+        - NODE_LOSS_NOTICED_S[1]
+        - STATUS_TIMEOUT_S
+        - (0 if cluster.has_standbys else wait.setting.value)
+    )
     if not shutdown.value or shutdown.value + rest_s <= cluster.rto_s:
         return
     is_enough = rest_s <= cluster.rto_s
@@ -189,7 +199,11 @@ def check_fencing(cluster: OperatedCluster) -> Iterator[Problem]:
     """The liveness probe must fail before the operator has given up the node and promoted a standby."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.has_standbys:
         return
-    if not cluster.values.switch(*_ISOLATION_CHECK, default=True):
+    pinger = cluster.values.at("metadata", "annotations", "alpha.cnpg.io/livenessPinger")
+    if re.search(r'"enabled"\s*:\s*false', pinger.text):  # the annotation overrides the field
+        yield Problem(pinger)
+        return
+    if not pinger and not cluster.values.switch(*_ISOLATION_CHECK, default=True):
         yield Problem(cluster.values.at(*_ISOLATION_CHECK))
         return
     timeout = cluster.liveness_timeout
