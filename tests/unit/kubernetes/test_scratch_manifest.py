@@ -179,6 +179,7 @@ def test_a_pooler_of_no_cluster_is_found():
 
 
 POOLER = "---\napiVersion: postgresql.cnpg.io/v1\nkind: Pooler\nmetadata: {name: p}\nspec:\n  cluster: {name: shop}\n"
+SQL = "  bootstrap: {initdb: {postInitSQL: [%s]}}"
 POLICY = "---\napiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: rules}\n"
 BUDGET = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: never}\n"
 
@@ -198,6 +199,13 @@ BUDGET = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name
         (POLICY + "spec: {podSelector: {matchLabels: {cnpg.io/podRole: instance}}}", True),
         (POLICY + "spec: {podSelector: {matchLabels: {cnpg.io/cluster: billing}}}", False),
         (POLICY + "spec: {podSelector: {matchLabels: {app: web}}}", False),
+        (SQL % "ALTER ROLE app IN DATABASE orders SET synchronous_commit = local", True),
+        (SQL % "ALTER DATABASE app SET synchronous_commit = local", False),
+        (SQL % 'ALTER USER batch SET "synchronous_commit" TO off', True),
+        (SQL % "ALTER FUNCTION pay SET synchronous_commit = off", True),
+        (POOLER + POOLER.replace("name: p}", "name: q}"), True),
+        (POLICY.replace("kind: ", "kind: Global") + "spec: {selector: all()}", True),
+        (BUDGET + "spec: {selector: {matchExpressions: [{key: app, operator: In, values: [web]}]}}", False),
         (BUDGET + "spec: {selector: {matchLabels: {cnpg.io/cluster: shop}}}", True),
     ],
 )

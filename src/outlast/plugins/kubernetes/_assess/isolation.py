@@ -103,10 +103,7 @@ _REACHES_OUT: Final = re.compile(
     r"dblink\w*\s*\(|create\s+(subscription|server)|\b(to|from)\s+program|\w+://|\bhost\s*=|language\s+\w+u\b",
     re.IGNORECASE,
 )
-_ROLE_COMMIT: Final = re.compile(
-    r"ALTER\s+(?:ROLE|USER)\s+\"?([\w-]+)[^;]{0,200}?\bSET\s+synchronous_commit\s*(?:=|TO\b)\s*'?(?:off|local|false|no|0)\b",
-    re.IGNORECASE,
-)
+_LOWERED_COMMIT: Final = re.compile(r"synchronous_commit\W+(to\W+)?(off|local|false|no|0)\b", re.IGNORECASE)
 _OUTSIDE_PARAMETER: Final = re.compile(r"\w+://|\bhost\s*=")
 
 
@@ -130,8 +127,12 @@ def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> Isolate
     _use_new_volumes(cluster, provisioned)
     _resolve_image(cluster, manifest)
     config_maps = _config_maps(cluster, manifest)
-    _note_other_roles(cluster, config_maps)
+    _note_untested_commits(cluster, config_maps)
     poolers = [_isolated_pooler(ResourceCopy(pooler)) for pooler in manifest.poolers]
+    for further in [pooler for pooler in poolers if pooler.get("spec", "type") in (None, "rw")][1:]:
+        further.note(
+            ("metadata", "name"), "the clients use only the first Pooler of the primary", decisive=True
+        )
     for copy in (cluster, *poolers):
         _isolate_metadata(copy, ("metadata",))
         copy.refuse_variables()
@@ -283,18 +284,22 @@ def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[Resource
     return list(copies.values())
 
 
-def _note_other_roles(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
-    """Note SQL that sets synchronous_commit for a role other than the owner, as whom the clients log in."""
+def _note_untested_commits(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
+    """Note SQL that lowers synchronous_commit for a role, a database or a function that the clients do not use."""
     initdb = ("spec", "bootstrap", "initdb")
-    owner = cluster.get(*initdb, "owner") or cluster.get(*initdb, "database") or "app"
-    scripts = [(cluster, (*initdb, script)) for script in _SCRIPTS] + [
-        (found, ("data",)) for found in config_maps
-    ]
+    database = re.escape(str(cluster.get(*initdb, "database") or "app"))
+    owner = re.escape(str(cluster.get(*initdb, "owner") or "")) or database
+    role = rf"(ROLE|USER)\s+({owner}|ALL)(\s+IN\s+DATABASE\s+{database})?"
+    for_clients = re.compile(rf"ALTER\s+({role}|DATABASE\s+{database}|SYSTEM)\s+SET\s", re.IGNORECASE)
+    scripts = [(cluster, (*initdb, script)) for script in _SCRIPTS]
+    scripts += [(config_map, ("data",)) for config_map in config_maps]
     for copy, section in scripts:
-        for path in copy.entries(*section):
-            if set(_ROLE_COMMIT.findall(str(copy.get(*path)))) - {owner, "ALL", "all"}:
-                instead = "it sets synchronous_commit for a role that the clients do not use"
-                copy.note(section, instead, decisive=True)
+        sql = ";".join(str(copy.get(*path)) for path in copy.entries(*section)).replace('"', "")
+        lowering = filter(_LOWERED_COMMIT.search, sql.split(";"))
+        if not all(map(for_clients.search, lowering)):
+            copy.note(
+                section, "it lowers synchronous_commit for writes that the clients do not make", decisive=True
+            )
 
 
 def _isolated_pooler(pooler: ResourceCopy) -> ResourceCopy:

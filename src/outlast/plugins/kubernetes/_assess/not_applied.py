@@ -9,26 +9,24 @@ from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.formats.manifests import ManifestResource
 from outlast.plugins.kubernetes._assess.manifest import UserManifest
 
-_SELECTORS: Final = {
-    "NetworkPolicy": "podSelector",
-    "CiliumNetworkPolicy": "endpointSelector",
-    "PodDisruptionBudget": "selector",
-}
-"""The kinds that can block replication, the operator or an eviction, with the key that selects their pods."""
+_POLICY_KINDS: Final = ("NetworkPolicy", "PodDisruptionBudget", "LimitRange", "ResourceQuota")
+"""The endings of the kinds that can block replication, the operator, an eviction or a new pod."""
+_SELECTOR_KEYS: Final = ("podSelector", "endpointSelector", "selector")
 _OPERATOR_LABELS: Final = ("cnpg.io/", "role")
 """The beginnings of the labels whose values differ between a cluster's pods."""
 
 
 def not_applied(manifest: UserManifest, applied: Collection[ManifestResource]) -> Iterator[LabDifference]:
-    """Yield a decisive difference for each policy that may select the copy's pods, and one for each other kind."""
+    """Yield a decisive difference for each resource that may affect the copy's pods, and one for each other kind."""
+    kinds = dict.fromkeys(found.kind for found in manifest.resources)
     policies = [
         found
-        for kind, key in _SELECTORS.items()
+        for kind in kinds
         for found in manifest.beside_cluster(kind)
-        if _may_select(found.get("spec", key, "matchLabels"), manifest.cluster)
+        if _may_affect(found, manifest.cluster)
     ]
     for policy in policies:
-        lab = "not applied, although it may select the database's pods"
+        lab = "not applied, although it may affect the database's pods"
         yield _difference(policy, f"the {policy.kind} {policy.name}", lab, decisive=True)
     others = [found for found in manifest.resources if found not in applied and found not in policies]
     first_of_kind = {found.kind: found for found in reversed(others)}
@@ -42,19 +40,42 @@ def _difference(resource: ManifestResource, yours: str, lab: str, *, decisive: b
     )
 
 
-def _may_select(wanted: object, cluster: ManifestResource) -> bool:
-    """Return False if a label rules the cluster's pods out. Expressions are assumed to match."""
-    labels: dict[str, Any] = {
+def _may_affect(resource: ManifestResource, cluster: ManifestResource) -> bool:
+    if resource.kind == "Service":  # one that names an instance does not follow a failover
+        return str(resource.get("spec", "selector", "cnpg.io/instanceName")).startswith(f"{cluster.name}-")
+    if not resource.kind.endswith(_POLICY_KINDS):
+        return False
+    labels = _pod_labels(cluster)
+    return all(
+        labels[key] in values if key in labels else key.startswith(_OPERATOR_LABELS)
+        for key, values in _required_labels(resource)
+    )
+
+
+def _required_labels(resource: ManifestResource) -> Iterator[tuple[str, list[Any]]]:
+    """Yield each label that a policy's pods must have, with its allowed values. Other conditions are ignored."""
+    for key in _SELECTOR_KEYS:
+        if isinstance(wanted := resource.get("spec", key, "matchLabels"), Mapping):
+            yield from ((str(name), [value]) for name, value in wanted.items())
+        expressions = resource.get("spec", key, "matchExpressions")
+        for entry in expressions if isinstance(expressions, list) else ():
+            if (
+                isinstance(entry, Mapping)
+                and entry.get("operator") == "In"
+                and isinstance(entry.get("values"), list)
+            ):
+                yield str(entry.get("key")), entry["values"]
+
+
+def _pod_labels(cluster: ManifestResource) -> dict[str, Any]:
+    labels: dict[str, Any] = {}
+    for path in (("metadata", "labels"), ("spec", "inheritedMetadata", "labels")):
+        if isinstance(stated := cluster.get(*path), Mapping):
+            labels |= stated
+    return labels | {
         "cnpg.io/cluster": cluster.name,
         "app.kubernetes.io/name": "postgresql",
         "app.kubernetes.io/instance": cluster.name,
         "app.kubernetes.io/component": "database",
         "app.kubernetes.io/managed-by": "cloudnative-pg",
     }
-    for path in (("metadata", "labels"), ("spec", "inheritedMetadata", "labels")):
-        if isinstance(stated := cluster.get(*path), Mapping):
-            labels = {**stated, **labels}
-    return not isinstance(wanted, Mapping) or all(
-        labels[key] == value if key in labels else str(key).startswith(_OPERATOR_LABELS)
-        for key, value in wanted.items()
-    )

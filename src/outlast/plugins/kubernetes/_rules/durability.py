@@ -32,7 +32,7 @@ _INITIAL_SQL: Final = (
     ("import", "postImportApplicationSQL"),
 )
 _LOWERED_COMMIT: Final = re.compile(
-    r"(?:^|;)[ \t]*ALTER\s+(?:DATABASE|ROLE|USER|SYSTEM)\b[^;]{0,200}?\bSET\s+synchronous_commit\s*(?:=|TO\b)"
+    r"(?:^|;)[ \t]*ALTER\s+(?:DATABASE|ROLE|USER|SYSTEM)\b[^;]{0,200}?\bSET\s+\"?synchronous_commit\"?\s*(?:=|TO\b)"
     r"\s*'?(?P<value>off|local|false|no|0)\b",
     re.IGNORECASE | re.MULTILINE,
 )
