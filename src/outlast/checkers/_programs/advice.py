@@ -1,0 +1,217 @@
+"""The fix for each cause of a program's failure, in the settings of its driver and pool.
+
+tests/drills/test_advice.py pastes each piece of code below into a failing program, which must then pass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from textwrap import indent
+from typing import Final
+
+DEAD_HOST: Final = "program-waits-for-dead-host"
+READ_ONLY: Final = "program-stays-on-read-only"
+NEVER_RECONNECTED: Final = "program-never-reconnected"
+EXITED: Final = "program-exited"
+
+
+@dataclass(frozen=True, slots=True)
+class DriverSetting:
+    """Code to paste into a program, and the sentence that says where."""
+
+    instruction: str
+    code: str
+
+
+GENERAL: Final = {
+    DEAD_HOST: (
+        "A dead host closes no connections. Limit the time to connect and to wait for an answer, "
+        "and discard a connection that times out."
+    ),
+    READ_ONLY: (
+        "Accept only connections to a server that can write, and discard a connection after SQLSTATE 25006. "
+        "A health check such as SELECT 1 also succeeds on a standby."
+    ),
+    NEVER_RECONNECTED: (
+        "After a connection error, discard the connection and open a new one, until that succeeds. "
+        "If a worker gives up, end its process, so that a supervisor restarts it."
+    ),
+    EXITED: (
+        "Catch connection errors and reconnect. If a supervisor restarts the program in production, "
+        "set workload.command.restart to true."
+    ),
+    "program-lost-listen": (
+        "LISTEN ends with its session. Detect that the connection has closed, reconnect, and run LISTEN again. "
+        "Then read the current state from the tables, because notifications are not kept for an absent listener."
+    ),
+    "program-lost-lock": (
+        "An advisory lock ends with its session, and a new primary does not have it. Do the protected work on "
+        "the connection that holds the lock, and take the lock again after each reconnect."
+    ),
+    "program-retried-commit": (
+        "If the connection breaks during COMMIT, the transaction may have been committed. "
+        "Give each operation a unique key, and retry with INSERT ... ON CONFLICT ... DO UPDATE."
+    ),
+    "program-slow-to-recover": (
+        "Look for a long pause between attempts to reconnect, a long timeout, or a cached DNS answer, "
+        "and limit each to a few seconds."
+    ),
+}
+
+_LIBPQ_TIMEOUTS: Final = "connect_timeout=2, tcp_user_timeout=4000, keepalives_idle=1, keepalives_interval=1"
+_READ_WRITE: Final = 'target_session_attrs="read-write"'
+_PSYCOPG: Final = "pass these arguments to connect(), or put them in the pool's kwargs"
+_DJANGO: Final = "add this to settings.py, after DATABASES"
+_DJANGO_OPTIONS: Final = 'DATABASES["default"].setdefault("OPTIONS", {{}}).update(\n    {}\n)'
+_JDBC_URL: Final = "add this to the parameters of the JDBC URL"
+_NODE_POOL: Final = "add this to the options of new Pool()"
+
+# asyncpg has no setting for TCP timeouts. Its command_timeout is not enough: the next call on the connection
+# waits until the dead host has confirmed the cancellation.
+_ASYNCPG_SOCKET: Final = """\
+import socket
+
+async def set_tcp_timeouts(connection):
+    tcp = connection._transport.get_extra_info("socket")
+    tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1)
+    tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1)
+    tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 4000)"""
+_ASYNCPG_TIMEOUTS: Final = DriverSetting(
+    "asyncpg has no TCP timeouts and rejects libpq's, so define this function (for Linux)", _ASYNCPG_SOCKET
+)
+_ASYNCPG_HOSTS: Final = "(the timeout covers a whole list of hosts, so try one host at a time)"
+_SQLALCHEMY_LISTENER: Final = """\
+from sqlalchemy import event
+
+@event.listens_for(engine.sync_engine, "connect")
+def on_connect(connection, record):
+    connection.run_async(set_tcp_timeouts)"""
+_NODE_VERIFY: Final = """\
+verify: (client, done) => client.query("SHOW transaction_read_only").then(
+  ({ rows }) => done(rows[0].transaction_read_only === "on" ? new Error("read-only server") : undefined),
+  done,
+),"""
+_JDBC_TIMEOUTS: Final = DriverSetting(
+    f"{_JDBC_URL}, with a socketTimeout above your slowest query", "connectTimeout=2&socketTimeout=4"
+)
+_JDBC_PRIMARY: Final = DriverSetting(_JDBC_URL, "targetServerType=primary")
+
+SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
+    DEAD_HOST: {
+        "psycopg": (DriverSetting(_PSYCOPG, _LIBPQ_TIMEOUTS),),
+        "asyncpg": (
+            _ASYNCPG_TIMEOUTS,
+            DriverSetting(
+                f"pass these arguments to create_pool() {_ASYNCPG_HOSTS}", "timeout=2, init=set_tcp_timeouts"
+            ),
+        ),
+        "SQLAlchemy with psycopg": (
+            DriverSetting("pass this to create_engine()", f"connect_args=dict({_LIBPQ_TIMEOUTS})"),
+        ),
+        "SQLAlchemy with asyncpg": (
+            _ASYNCPG_TIMEOUTS,
+            DriverSetting(
+                f"pass this to create_async_engine() {_ASYNCPG_HOSTS}", "connect_args=dict(timeout=2)"
+            ),
+            DriverSetting("call the function for each new connection", _SQLALCHEMY_LISTENER),
+        ),
+        "Django": (DriverSetting(_DJANGO, _DJANGO_OPTIONS.format(_LIBPQ_TIMEOUTS)),),
+        "node-postgres": (
+            DriverSetting(
+                f"{_NODE_POOL}, with a query_timeout above your slowest query",
+                "connectionTimeoutMillis: 2000, query_timeout: 4000,",
+            ),
+            DriverSetting(
+                "after an error, destroy a client that came from pool.connect()", "client.release(true);"
+            ),
+        ),
+        "pgjdbc": (_JDBC_TIMEOUTS,),
+        "pgjdbc with HikariCP": (
+            _JDBC_TIMEOUTS,
+            DriverSetting(
+                "set these properties of the pool (in Spring Boot, under spring.datasource.hikari)",
+                "connectionTimeout=2000\nvalidationTimeout=1000",
+            ),
+        ),
+        "pgx": (
+            DriverSetting(
+                "limit the time to connect to each host, in the pool's configuration",
+                "config.ConnConfig.DialFunc = (&net.Dialer{Timeout: time.Second}).DialContext",
+            ),
+            DriverSetting(
+                "give each query or transaction a deadline above its longest duration",
+                "ctx, cancel := context.WithTimeout(ctx, 4*time.Second)\ndefer cancel()",
+            ),
+        ),
+    },
+    READ_ONLY: {
+        "psycopg": (DriverSetting("pass this to connect(), or put it in the pool's kwargs", _READ_WRITE),),
+        "asyncpg": (DriverSetting("pass this to create_pool()", _READ_WRITE),),
+        "SQLAlchemy with psycopg": (
+            DriverSetting("pass this to create_engine()", f"connect_args=dict({_READ_WRITE})"),
+        ),
+        "SQLAlchemy with asyncpg": (
+            DriverSetting("pass this to create_async_engine()", f"connect_args=dict({_READ_WRITE})"),
+        ),
+        "Django": (DriverSetting(_DJANGO, _DJANGO_OPTIONS.format(_READ_WRITE)),),
+        "node-postgres": (DriverSetting(f"it ignores target_session_attrs, so {_NODE_POOL}", _NODE_VERIFY),),
+        "pgjdbc": (_JDBC_PRIMARY,),
+        "pgjdbc with HikariCP": (_JDBC_PRIMARY,),
+        "pgx": (
+            DriverSetting(
+                "add this to the parameters of the database URL", "target_session_attrs=read-write"
+            ),
+        ),
+    },
+    NEVER_RECONNECTED: {
+        "Django": (
+            DriverSetting(
+                "broken connections are replaced only between requests, so in a worker or a scheduler, "
+                "run this before each job and each poll, in the same thread",
+                "from django.db import close_old_connections\nclose_old_connections()",
+            ),
+        ),
+    },
+    EXITED: {
+        "node-postgres": (
+            DriverSetting(
+                "an error event without a listener ends the process, so listen on the pool and on its clients",
+                'pool.on("error", console.error);\n'
+                'pool.on("connect", (client) => client.on("error", console.error));',
+            ),
+        ),
+    },
+}
+
+
+def advice(rule: str, drivers: Collection[str]) -> str:
+    """Return the fix for a cause: general advice, then the settings of each driver, with code on indented lines.
+
+    Args:
+        rule: A key of GENERAL.
+        drivers: The drivers and pools that were found in the program's processes.
+    """
+    lines = [GENERAL[rule]]
+    stacks = _stacks(drivers)
+    if not stacks and rule in SETTINGS:
+        lines.append("Outlast did not recognise your driver, so it cannot name the settings.")
+    for stack in stacks:
+        for index, setting in enumerate(SETTINGS.get(rule, {}).get(stack, ())):
+            lines.append(f"{'Then' if index else f'For {stack}:'} {setting.instruction}:")
+            lines.append(indent(setting.code, "    "))
+    return "\n".join(lines)
+
+
+def _stacks(drivers: Collection[str]) -> list[str]:
+    """Name each driver together with the layer above it, which decides the syntax of its settings."""
+    stacks = ["Django"] if "django" in drivers else []
+    for driver in ("psycopg", "asyncpg"):
+        if driver in drivers and "sqlalchemy" in drivers:
+            stacks.append(f"SQLAlchemy with {driver}")
+        elif driver in drivers and not (driver == "psycopg" and "django" in drivers):
+            stacks.append(driver)
+    if "pgjdbc" in drivers:
+        stacks.append("pgjdbc with HikariCP" if "hikaricp" in drivers else "pgjdbc")
+    return stacks + [driver for driver in ("node-postgres", "pgx") if driver in drivers]
