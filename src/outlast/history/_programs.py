@@ -1,7 +1,7 @@
 """What a run recorded about a user's program, apart from its operations.
 
 Each commit that was observed on the servers is stored as an operation whose function is
-``commit_function(workload)`` and whose key is an index into ``ProgramRecord.tables``.
+``commit_function(workload)`` and whose key is an index into ``ProgramRecord.tables`` and ``changes``.
 """
 
 from __future__ import annotations
@@ -64,7 +64,9 @@ class ProgramRecord:
         is_measured: Whether its commits were read from the servers.
         has_connected: False if there is no evidence that it reached the database.
         reports_in_batches: Whether it reports its operations only once a second.
-        tables: Each combination of tables that one of its transactions wrote.
+        tables: For each key, the tables that its transactions wrote. Several keys may have the same tables.
+        changes: For each key, what they did, as "insert TABLE", "update TABLE" and "delete TABLE". It is empty in
+            runs of earlier releases.
         unrecorded: The number of transactions that had finished but were not in the WAL when a server
             crashed.
         skips_standby: Whether its own sessions turned off the wait for a synchronous standby.
@@ -80,6 +82,7 @@ class ProgramRecord:
     has_connected: bool = True
     reports_in_batches: bool = False
     tables: tuple[tuple[str, ...], ...] = ()
+    changes: tuple[tuple[str, ...], ...] = ()
     unrecorded: int = 0
     skips_standby: bool = False
     gaps: tuple[str, ...] = ()

@@ -38,7 +38,7 @@ def term_of(monkeypatch):
         monkeypatch.setattr(commits.Decoder, "commits", lambda *_: found)
         wal = SimpleNamespace(page=None, start=0, end=LSN, timeline=1, growth=[(LSN, 99 * TICK)])
         term = Term("n1", wal, {setting}, samples, is_complete, replicated)
-        return TermCommits(term, lambda _: Written(Author.PROGRAM, ("orders",)), faults)
+        return TermCommits(term, lambda _: Written(Author.PROGRAM, ("orders",)), faults, {})
 
     return make
 

@@ -17,7 +17,7 @@ from outlast.history.history import FaultRecord, FinalRead
 from outlast.history.op import NEVER
 from outlast.plugins.postgres._application.sampling import XID_MASK, PrimarySample, Term
 from outlast.plugins.postgres._application.tables import Author, Written
-from outlast.plugins.postgres._application.wal import Commit, Decoder, Relation
+from outlast.plugins.postgres._application.wal import Change, Commit, Decoder
 from outlast.plugins.postgres._application.wal_copy import WalDirectory
 
 _REPLY_NS: Final = 20_000_000
@@ -39,7 +39,11 @@ class Ack(Enum):
 
 
 class Transaction(NamedTuple):
-    """A commit of the program or of the connection probe. Times are monotonic."""
+    """A commit of the program or of the connection probe, or a discarded PREPARE TRANSACTION. Times are monotonic.
+
+    Attributes:
+        prepare: The record that prepared it, if it took two phases.
+    """
 
     node: str
     timeline: int
@@ -50,6 +54,7 @@ class Transaction(NamedTuple):
     ended_ns: int
     ack: Ack
     survived: bool
+    prepare: Commit | None = None
 
 
 class _Sighting(NamedTuple):
@@ -83,6 +88,16 @@ def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
     return min(fork, wal.shared_until(partial(survivor.read_history, starts), 0, skip_missing=True))
 
 
+def without_recommitted(transactions: Sequence[Transaction]) -> list[Transaction]:
+    """Leave out each discarded COMMIT PREPARED whose transaction was committed again on the surviving primary."""
+    committed = {transaction.prepare for transaction in transactions if transaction.survived} - {None}
+    return [
+        transaction
+        for transaction in transactions
+        if transaction.survived or transaction.prepare not in committed
+    ]
+
+
 class TermCommits:
     """The commits of one term.
 
@@ -90,10 +105,15 @@ class TermCommits:
         term: It has at least one sample.
         written: Tells whose a commit is.
         faults: Those of the run.
+        prepared: See ``Decoder``. Pass the same one for each term, from the first to the last.
     """
 
     def __init__(
-        self, term: Term, written: Callable[[frozenset[Relation]], Written], faults: Sequence[FaultRecord]
+        self,
+        term: Term,
+        written: Callable[[frozenset[Change]], Written],
+        faults: Sequence[FaultRecord],
+        prepared: dict[int, Commit],
     ) -> None:
         self._term = term
         self._samples = samples = term.samples
@@ -102,11 +122,17 @@ class TermCommits:
         self._last_of = {sample.connection: sample for sample in samples}
         self._recorded_ns: dict[int, int] = {}
         self._seen: list[_Sighting] = []
-        for commit in Decoder(term.wal.page).commits(term.wal.start, term.wal.end):
+        decoder = Decoder(term.wal.page, prepared)
+        for commit in decoder.commits(term.wal.start, term.wal.end):
             for xid in commit.xids:
                 self._recorded_ns.setdefault(xid, commit.clock_ns)
-            if (what := written(commit.relations)).author is not Author.OTHER:
-                self._seen.append(self._observe(commit._replace(relations=frozenset()), what))
+            if (what := written(commit.changes)).author is not Author.OTHER:
+                self._seen.append(self._observe(commit._replace(changes=frozenset()), what))
+        self._in_doubt = [
+            self._observe(prepare, what, is_prepare=True)
+            for prepare in decoder.in_doubt.values()
+            if (what := written(prepare.changes)).author is not Author.OTHER
+        ]
         own = [commit for commit in self._seen if commit.written.author is Author.PROGRAM]
         self._last_began_ns = max((commit.began_ns for commit in own), default=0)
         bypasses = {
@@ -132,9 +158,12 @@ class TermCommits:
         return not self._term.is_complete and not (self._always_waits and self._samples[-1].is_sync)
 
     def transactions(self, surviving_lsn: int) -> Iterator[Transaction]:
-        """Yield the commits. Those up to surviving_lsn survived."""
+        """Yield the commits. Those up to surviving_lsn survived.
+
+        PREPARE TRANSACTION promises that the transaction can be committed, so a discarded one counts as a commit.
+        """
         node, timeline = self._term.node, self._term.wal.timeline
-        for seen in self._seen:
+        for seen in (*self._seen, *(seen for seen in self._in_doubt if seen.commit.lsn > surviving_lsn)):
             commit, survived = seen.commit, seen.commit.lsn <= surviving_lsn
             if survived:
                 if seen.written.author is Author.SCHEMA:
@@ -142,7 +171,7 @@ class TermCommits:
                 was_interrupted = seen.has_waited and (not seen.is_visible or self._is_unconfirmed(seen))
                 ack = Ack.UNCERTAIN if was_interrupted else Ack.YES
             else:
-                ack = self._ack_of_discarded(seen)
+                ack = self._ack_of_either_phase(seen, surviving_lsn)
             yield Transaction(
                 node,
                 timeline,
@@ -153,6 +182,7 @@ class TermCommits:
                 seen.ended_ns,
                 ack,
                 survived,
+                commit.prepare,
             )
 
     def unrecorded(self, before_ns: int) -> int:
@@ -172,14 +202,15 @@ class TermCommits:
                 count += sum(self._recorded_ns.get(xid, NEVER) > last.clock_ns for xid in xids)
         return count
 
-    def _observe(self, commit: Commit, written: Written) -> _Sighting:
+    def _observe(self, commit: Commit, written: Written, *, is_prepare: bool = False) -> _Sighting:
         samples, xid = self._samples, commit.xids[0]
         index = max(0, bisect_left(self._flushed, commit.lsn) - 1)
         has_waited, earliest_ns = False, 0
         while True:
             sample = samples[index]
             is_last = sample is self._last_of[sample.connection]
-            is_visible = sample.sees(xid) and (not is_last or commit.clock_ns <= sample.clock_ns)
+            has_returned = self._has_prepared(commit, index) if is_prepare else sample.sees(xid)
+            is_visible = has_returned and (not is_last or commit.clock_ns <= sample.clock_ns)
             if is_visible:
                 break
             has_waited, earliest_ns = has_waited or xid in sample.waiting, sample.asked_ns
@@ -193,10 +224,22 @@ class TermCommits:
         ended_ns = max(began_ns, earliest_ns) + 1
         return _Sighting(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
 
+    def _has_prepared(self, prepare: Commit, index: int) -> bool:
+        """Return whether a sample shows that PREPARE TRANSACTION had returned. No snapshot shows that."""
+        was_flushed = index > 0 and self._flushed[index - 1] >= prepare.lsn
+        return was_flushed and prepare.xids[0] not in self._samples[index].waiting
+
     def _is_unconfirmed(self, seen: _Sighting) -> bool:
         """Return whether a visible commit needed a standby, and none had it."""
         around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
         return all(sample.is_sync for sample in around) and seen.commit.lsn > self._received[seen.sample]
+
+    def _ack_of_either_phase(self, seen: _Sighting, surviving_lsn: int) -> Ack:
+        """Return whether the program was told of a discarded commit, or of a PREPARE that was discarded with it."""
+        acks, prepare = {self._ack_of_discarded(seen)}, seen.commit.prepare
+        if prepare and prepare.lsn > max(surviving_lsn, self._term.wal.start):
+            acks.add(self._ack_of_discarded(self._observe(prepare, seen.written, is_prepare=True)))
+        return next(ack for ack in (Ack.YES, Ack.UNCERTAIN, Ack.NO) if ack in acks)
 
     def _ack_of_discarded(self, seen: _Sighting) -> Ack:
         sample = self._samples[seen.sample]

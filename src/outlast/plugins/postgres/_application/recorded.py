@@ -10,7 +10,7 @@ import numpy as np
 from outlast.history._programs import UNCERTAIN, ProgramRecord, commit_function
 from outlast.history.history import History
 from outlast.history.op import Mask, Ops, Outcome, event_positions
-from outlast.plugins.postgres._application.commits import Ack, Transaction
+from outlast.plugins.postgres._application.commits import Ack, Transaction, without_recommitted
 from outlast.plugins.postgres._application.tables import Author
 from outlast.plugins.postgres._application.watch import Measured
 from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX
@@ -29,14 +29,15 @@ def with_commits(
     """Return the history with one operation for each commit. The final read lists those that survived."""
     ops, function = history.ops, commit_function(config.workload)
     own = [
-        transaction for transaction in measured.transactions if transaction.written.author is not Author.PROBE
+        transaction
+        for transaction in without_recommitted(measured.transactions)
+        if transaction.written.author is not Author.PROBE
     ]
     probes = (
         transaction for transaction in measured.transactions if transaction.written.author is Author.PROBE
     )
     keys = {
-        tables: key
-        for key, tables in enumerate(dict.fromkeys(transaction.written.tables for transaction in own))
+        written: key for key, written in enumerate(dict.fromkeys(transaction.written for transaction in own))
     }
     kept, invoked = ~ops.f_is(function), attempts(ops, config)
     reports = bool(invoked.any()) or record.reports_in_batches
@@ -47,7 +48,8 @@ def with_commits(
     record = replace(
         record,
         has_connected=record.has_connected or reports or bool(own),
-        tables=tuple(keys),
+        tables=tuple(written.tables for written in keys),
+        changes=tuple(written.changes for written in keys),
         unrecorded=measured.unrecorded,
         skips_standby=measured.skips_standby,
         gaps=tuple(measured.gaps),
@@ -72,7 +74,7 @@ def with_commits(
             final,
             values={**final.values, function: np.flatnonzero([transaction.survived for transaction in own])},
         )
-    ops = _merged(ops, kept, config, own, [keys[transaction.written.tables] for transaction in own])
+    ops = _merged(ops, kept, config, own, [keys[transaction.written] for transaction in own])
     return replace(history, ops=ops, final=final, programs=(*history.programs, record))
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from outlast.plugins.postgres._application.wal import Relation
+from outlast.plugins.postgres._application.wal import MESSAGES, Change, Relation
 from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import HasServers
 from outlast.timeout_scaling import scaled
@@ -16,7 +16,7 @@ _TIMEOUT_S: Final = 5.0
 _DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
 # TOAST tables and partitions are named after the table that the program knows.
 _TABLES: Final = """
-SELECT pg_relation_filenode(c.oid)::int8, n.nspname, t.relname, c.relkind = 'f', c.relpersistence = 'u'
+SELECT pg_relation_filenode(c.oid)::int8, n.nspname, t.relname, c.relkind::text, c.relpersistence = 'u'
 FROM pg_class c
 LEFT JOIN pg_class owner ON owner.reltoastrelid = c.oid
 JOIN pg_class t ON t.oid = coalesce(pg_partition_root(coalesce(owner.oid, c.oid)), owner.oid, c.oid)
@@ -26,10 +26,19 @@ WHERE c.relkind IN ('r', 't', 'm', 'f')
 _BACKGROUND: Final = re.compile(r"(repmgr|pgautofailover|cron)\..*|pg_catalog\.pg_statistic(_ext_data)?")
 _CATALOG: Final = re.compile(r"pg_catalog\.(?!pg_largeobject).*")
 _MIGRATIONS: Final = re.compile(
-    r"migration|alembic_version|flyway_schema|databasechangelog|goose_db_version|sequelizemeta|ar_internal_metadata"
-    r"|django_content_type|auth_permission",
-    re.IGNORECASE,
+    r"""
+    (.*\.)? _* (
+        (\w+_)?schema_migrations? | (pg)?migrations(_lock)? | (doctrine_)?migration_versions
+        | (django|prisma|knex|drizzle|sqlx|seaql|gorp|kysely|mikro_orm|typeorm|yoyo|bun|river|procrastinate)
+          _migrations?(_locks?)?
+        | efmigrationshistory | alembic_version | flyway_schema_history | databasechangelog(lock)?
+        | goose_db_version | sequelizemeta | ar_internal_metadata | django_content_type | auth_permission
+    ) (\ \(database\ .*\))?
+    """,
+    re.IGNORECASE | re.VERBOSE,
 )
+"""The tables in which migration tools keep their state. A table that only has a similar name is the program's."""
+_MESSAGES_NAME: Final = "logical messages"
 _PROBE_TABLE: Final = "outlast_connections"
 _UNNAMED: Final = "a table that no longer exists"
 _FIRST_NORMAL_OID: Final = 16384
@@ -52,15 +61,16 @@ class Author(Enum):
 
 
 class Written(NamedTuple):
-    """What a commit wrote."""
+    """What a commit wrote. changes: see ``ProgramRecord.changes``."""
 
     author: Author
     tables: tuple[str, ...] = ()
+    changes: tuple[str, ...] = ()
 
     @property
     def is_work(self) -> bool:
         """Whether it is the program's, and not a migration tool's bookkeeping."""
-        return self.author is Author.PROGRAM and not any(map(_MIGRATIONS.search, self.tables))
+        return self.author is Author.PROGRAM and not any(map(_MIGRATIONS.fullmatch, self.tables))
 
 
 class Tables:
@@ -77,6 +87,7 @@ class Tables:
         self._others = others
         self._only = only
         self._names: dict[Relation, str] = {}
+        self._toast: set[Relation] = set()
         self.unlogged: set[str] = set()
         self.foreign: set[str] = set()
 
@@ -92,29 +103,41 @@ class Tables:
         for oid, database in databases:
             async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
                 rows = await fetch_within(connection, _TABLES, timeout_s)
-            for file, schema, table, is_foreign, is_unlogged in rows:
+            suffix = f" (database {database})" * (database != self._database)
+            self._names[oid, MESSAGES] = _MESSAGES_NAME + suffix
+            for file, schema, table, kind, is_unlogged in rows:
                 name = (
                     table
                     if schema == "public" or table in (_PROBE_TABLE, *self._others, *self._only)
                     else f"{schema}.{table}"
                 )
-                if database != self._database and not _BACKGROUND.fullmatch(name):
-                    name += f" (database {database})"
+                if not _BACKGROUND.fullmatch(name):
+                    name += suffix
                 self._names[oid, file] = name
+                if kind == "t":
+                    self._toast.add((oid, file))
+                is_foreign = kind == "f"
                 if (is_foreign or is_unlogged) and self._is_programs(name):
                     (self.foreign if is_foreign else self.unlogged).add(name)
 
-    def written(self, relations: frozenset[Relation]) -> Written:
-        """Return who wrote to these relations, and the program's tables among them."""
-        names = {
-            self._names.get(relation, _UNNAMED)
-            for relation in relations
+    def written(self, changes: frozenset[Change]) -> Written:
+        """Return who made these changes, and those among them that are to the program's tables."""
+        named = [
+            (kind, relation, self._names.get(relation, _UNNAMED))
+            for kind, relation in changes
             if relation in self._names or _is_created(relation)
-        }
+        ]
+        names = {name for _, _, name in named}
         if _PROBE_TABLE in names:
             return Written(Author.PROBE)
         if tables := sorted(filter(self._is_programs, names)):
-            return Written(Author.PROGRAM, tuple(tables))
+            # An update of a long value inserts and deletes TOAST rows.
+            kinds = {
+                f"{kind} {name}"
+                for kind, relation, name in named
+                if name in tables and relation not in self._toast
+            }
+            return Written(Author.PROGRAM, tuple(tables), tuple(sorted(kinds)))
         if all(map(_CATALOG.fullmatch, names)) and not all(map(_BACKGROUND.fullmatch, names)):
             return Written(Author.SCHEMA, ("the system catalogs",))
         return Written(Author.OTHER)

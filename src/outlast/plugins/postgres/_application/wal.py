@@ -1,7 +1,7 @@
 """Reads commits, and the tables that they wrote, from PostgreSQL's WAL.
 
 pg_waldump cannot follow a server that is running, and its text differs between versions, so this decodes the few
-headers that are needed. Sources: PostgreSQL's xlog_internal.h, xlogrecord.h, heapam_xlog.h and xact.h.
+headers that are needed. Sources: PostgreSQL's xlog_internal.h, xlogrecord.h, heapam_xlog.h, xact.h and message.h.
 """
 
 from __future__ import annotations
@@ -14,29 +14,55 @@ PAGE_BYTES: Final = 8192
 
 Relation = tuple[int, int]
 """The OID of a database (0 for shared catalogs), and a file number in it."""
+Change = tuple[str, Relation]
+"""What was done to the rows of a relation: "insert", "update" or "delete"."""
+MESSAGES: Final = -1
+"""The file number that stands for the transactional logical messages of a database."""
 
 _PAGE: Final = struct.Struct("=HHIQI")
 _RECORD: Final = struct.Struct("=II8xBB6x")
 _U32: Final = struct.Struct("=I")
 _RELATION: Final = struct.Struct("=4xII")
+_MESSAGE_HEADER: Final = struct.Struct("=I?19x")
+_OWN_PREFIX: Final = b"outlast\0"
+_PREPARE_HEADER: Final = struct.Struct("=16xq4xI")
 _CONTINUES, _LONG_HEADER = 1, 2
 _MAGIC_15, _MAGIC_18 = 0xD110, 0xD117
-_XACT, _HEAP2, _HEAP = 1, 9, 10
-_ROW_CHANGES: Final = frozenset({(_HEAP, 0x00), (_HEAP, 0x10), (_HEAP, 0x20), (_HEAP, 0x40), (_HEAP2, 0x50)})
+_XACT, _HEAP2, _HEAP, _LOGICAL_MESSAGE = 1, 9, 10, 21
+_ROW_CHANGES: Final = {
+    (_HEAP, 0x00): "insert",
+    (_HEAP, 0x10): "delete",
+    (_HEAP, 0x20): "update",
+    (_HEAP, 0x40): "update",
+    (_HEAP2, 0x50): "insert",
+}
 """INSERT, DELETE, UPDATE, HOT_UPDATE and MULTI_INSERT. Row locks and vacuum change no data."""
-_COMMIT, _COMMIT_PREPARED = 0x00, 0x30
+_COMMIT, _PREPARE, _COMMIT_PREPARED, _ABORT_PREPARED = 0x00, 0x10, 0x30, 0x40
 _HEADER_BYTES: Final = {252: 5, 253: 3, 254: 5, 255: 2}
 """By ID: the top-level transaction, the replication origin, and the long and the short length of the main data."""
 _EPOCH_2000_US: Final = 946_684_800_000_000
 
 
 class Commit(NamedTuple):
-    """A commit record. lsn: where it ends. clock_ns: the server's wall clock. xids: with subtransactions last."""
+    """The record of a COMMIT, a PREPARE TRANSACTION or a COMMIT PREPARED.
+
+    Attributes:
+        lsn: Where it ends.
+        clock_ns: The server's wall clock.
+        xids: The transaction, followed by its subtransactions.
+        prepare: The PREPARE TRANSACTION that a COMMIT PREPARED completes.
+    """
 
     lsn: int
     clock_ns: int
     xids: tuple[int, ...]
-    relations: frozenset[Relation]
+    changes: frozenset[Change]
+    prepare: Commit | None = None
+
+    @property
+    def relations(self) -> frozenset[Relation]:
+        """The relations that it changed."""
+        return frozenset(relation for _, relation in self.changes)
 
 
 def is_page(page: bytes, lsn: int) -> bool:
@@ -49,12 +75,17 @@ class Decoder:
 
     Args:
         read: Returns the page at an LSN, which may be cut short.
+        prepared: Each PREPARE TRANSACTION by its transaction ID. The decoders of a cluster share it, because a
+            transaction may be committed on a later primary.
     """
 
-    def __init__(self, read: Callable[[int], bytes]) -> None:
+    def __init__(self, read: Callable[[int], bytes], prepared: dict[int, Commit] | None = None) -> None:
         self._read = read
         self._magic = 0
-        self._written: dict[int, set[Relation]] = {}
+        self._written: dict[int, set[Change]] = {}
+        self._prepared = {} if prepared is None else prepared
+        self.in_doubt: dict[int, Commit] = {}
+        """The transactions that this WAL prepares, but neither commits nor rolls back."""
         self.lsn = 0
         """Where the last record that was read ends."""
 
@@ -87,13 +118,30 @@ class Decoder:
                     yield record
 
     def commits(self, start: int, end: int) -> Iterator[Commit]:
-        """Yield the commits between two positions."""
+        """Yield each COMMIT and COMMIT PREPARED between two positions."""
         for record in self.records(start, end):
             _, xid, info, manager = _RECORD.unpack_from(record)
-            if (manager, info & 0x70) in _ROW_CHANGES:
-                self._written.setdefault(xid, set()).add(self._first_relation(record))
-            elif manager == _XACT and info & 0x70 in (_COMMIT, _COMMIT_PREPARED):
+            operation = info & 0x70
+            if kind := _ROW_CHANGES.get((manager, operation)):
+                self._written.setdefault(xid, set()).add((kind, self._first_relation(record)))
+            elif manager == _LOGICAL_MESSAGE:
+                at = _main_data(record)
+                database, is_transactional = _MESSAGE_HEADER.unpack_from(record, at)
+                if is_transactional and not record.startswith(_OWN_PREFIX, at + _MESSAGE_HEADER.size):
+                    self._written.setdefault(xid, set()).add(("insert", (database, MESSAGES)))
+            elif manager != _XACT:
+                continue
+            elif operation == _COMMIT:
                 yield self._commit(record, xid, has_details=bool(info & 0x80))
+            elif operation == _PREPARE:
+                self._prepared[xid] = self.in_doubt[xid] = self._prepare(record, xid)
+            elif operation in (_COMMIT_PREPARED, _ABORT_PREPARED):
+                commit = self._commit(record, xid, has_details=True)
+                self.in_doubt.pop(commit.xids[0], None)
+                if prepare := self._prepared.get(commit.xids[0]):
+                    commit = commit._replace(changes=prepare.changes, prepare=prepare)
+                if operation == _COMMIT_PREPARED:
+                    yield commit
 
     def _first_relation(self, record: bytes) -> Relation:
         at = _RECORD.size + 4
@@ -106,10 +154,7 @@ class Decoder:
         return _RELATION.unpack_from(record, at)
 
     def _commit(self, record: bytes, xid: int, *, has_details: bool) -> Commit:
-        at, header = _RECORD.size, 0
-        while header < 254:
-            header = record[at]
-            at += _HEADER_BYTES[header]
+        at = _main_data(record)
         (clock_us,) = struct.unpack_from("=q", record, at)
         details = _U32.unpack_from(record, at + 8)[0] if has_details else 0
         at += 20 if details & 0x01 else 12
@@ -128,6 +173,25 @@ class Decoder:
                 if details & flag:
                     at += 4 + size * _U32.unpack_from(record, at)[0]
             (xid,) = _U32.unpack_from(record, at)
-        xids = (xid, *children)
-        relations = frozenset[Relation]().union(*[self._written.pop(xid, ()) for xid in xids])
-        return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, relations)
+        return self._finish((xid, *children), clock_us)
+
+    def _prepare(self, record: bytes, xid: int) -> Commit:
+        at = _main_data(record)
+        clock_us, count = _PREPARE_HEADER.unpack_from(record, at)
+        at += 72 if self._magic >= _MAGIC_15 else 64
+        (name_bytes,) = struct.unpack_from("=H", record, at - 18)
+        children = struct.unpack_from(f"={count}I", record, at + (name_bytes + 7 & ~7))
+        return self._finish((xid, *children), clock_us)
+
+    def _finish(self, xids: tuple[int, ...], clock_us: int) -> Commit:
+        changes = frozenset[Change]().union(*[self._written.pop(xid, ()) for xid in xids])
+        return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, changes)
+
+
+def _main_data(record: bytes) -> int:
+    """Return where the main data begins in a record that refers to no page."""
+    at, header = _RECORD.size, 0
+    while header < 254:
+        header = record[at]
+        at += _HEADER_BYTES[header]
+    return at

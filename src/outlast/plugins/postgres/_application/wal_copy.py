@@ -45,7 +45,12 @@ class WalDirectory:
     def fork(self, timeline: int) -> int:
         """Return where a timeline begins, or 0 if that cannot be read."""
         try:
-            return parse_lsn((self.path / f"{timeline:08X}.history").read_text().splitlines()[-1].split()[1])
+            lines = (self.path / f"{timeline:08X}.history").read_bytes().split(b"\n")
+            # Like PostgreSQL, skip blank lines and comments. Recovery to a target leaves a blank line at the end.
+            entries = [
+                fields for line in lines if (fields := line.split()) and not fields[0].startswith(b"#")
+            ]
+            return parse_lsn(entries[-1][1].decode())
         except (OSError, ValueError, IndexError):
             return 0
 

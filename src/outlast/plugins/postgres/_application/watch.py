@@ -21,7 +21,7 @@ from outlast.history.recorder import Recorder
 from outlast.plugins.postgres._application.commits import TermCommits, Transaction, surviving_end
 from outlast.plugins.postgres._application.sampling import INTERVAL_S, PrimarySampler, Term
 from outlast.plugins.postgres._application.tables import Tables
-from outlast.plugins.postgres._application.wal import Decoder, Relation
+from outlast.plugins.postgres._application.wal import Commit, Decoder, Relation
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
 from outlast.workloads.config import WorkerConfig
@@ -127,8 +127,9 @@ class CommitWatch:
         transactions: list[Transaction] = []
         final, written, unrecorded = history.final, cache(self.tables.written), 0
         skips_standby = False
+        prepared: dict[int, Commit] = {}
         for term in self.sampler.terms:
-            commits = TermCommits(term, written, history.faults)
+            commits = TermCommits(term, written, history.faults, prepared)
             skips_standby |= commits.skips_standby
             end = term.wal.end
             survivor = self.sampler.directories.get(final.primary) if final else None
@@ -199,7 +200,7 @@ class CommitWatch:
         for commit in decoder.commits(max(decoder.lsn, term.wal.start), term.wal.end):
             unknown = self.tables.unknown(commit.relations) - self._looked_up
             self._unnamed |= dict.fromkeys(unknown, term.node)
-            if not unknown and (written := self.tables.written(commit.relations)).is_work:
+            if not unknown and (written := self.tables.written(commit.changes)).is_work:
                 xids.append(commit.xids[0])
                 tables.update(written.tables)
                 if len(xids) == _LIVE_COMMITS_MAX:
