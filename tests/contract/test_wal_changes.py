@@ -12,6 +12,7 @@ from outlast.plugins.postgres._application.tables import Author, Tables, Written
 from outlast.plugins.postgres._application.wal import Decoder
 from outlast.plugins.postgres._application.wal_copy import WalDirectory
 from outlast.plugins.postgres.builds.install import installed
+from outlast.units import format_lsn
 
 pytestmark = pytest.mark.lab
 BUILDS = {build.major: build.bin_dir for build in installed()}
@@ -94,12 +95,16 @@ def test_prepared_transactions_are_followed_to_the_next_timeline(server):
 
 
 def test_the_fork_is_found_after_recovery_to_a_target(server, tmp_path):
-    restored = Server(tmp_path, "restored", **server.settings, recovery_target_name="target")
-    restored.settings["recovery_target_action"] = "promote"
+    restored = Server(tmp_path, "restored", **server.settings)
     restored.bin = server.bin
     restored.copy_from(server)
     ((target,),) = server.query("SELECT (pg_create_restore_point('target') - '0/0')::int8")
     server.query("INSERT INTO items VALUES (1)")
+    restored.settings |= {
+        "recovery_target_lsn": format_lsn(target),
+        "recovery_target_inclusive": "off",
+        "recovery_target_action": "promote",
+    }
     restored.start()
     try:
         until(lambda: restored.query("SELECT pg_is_in_recovery()") == [(False,)], "the promotion")
