@@ -34,10 +34,15 @@ LOOPBACK: Final = 1
 """The index of lo in every namespace."""
 
 _NEW_LINK, _DEL_LINK, _NEW_ADDRESS, _DEL_ADDRESS = 16, 17, 20, 21
+_NEW_NEIGHBOUR: Final = 28
 _NEW_QUEUE, _DEL_QUEUE, _NEW_CLASS, _DEL_CLASS = 36, 37, 40, 41
 _LINK: Final = struct.Struct("=BxHiII")  # family, type, index, flags, mask of flags to change
 _ADDRESS: Final = struct.Struct("=BBBBI")  # family, prefix length, flags, scope, index
 _TRAFFIC: Final = struct.Struct("=BxxxiIII")  # family, index, handle, parent, info
+_NEIGHBOUR: Final = struct.Struct("=BxxxiHBB")  # family, index, state, flags, type
+_NEIGHBOUR_ADDRESS, _NEIGHBOUR_MAC = 1, 2
+_PERMANENT: Final = 0x80
+_REPLACE: Final = 0x100  # NLM_F_REPLACE
 _UP: Final = 1
 _NO_ARP: Final = 0x80
 _LINK_ADDRESS, _LINK_NAME, _LINK_MASTER, _LINK_INFO, _LINK_PID, _LINK_SEGMENTS_MAX = 1, 3, 10, 18, 19, 40
@@ -110,6 +115,16 @@ class RtNetlink(Netlink):
         self, index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface
     ) -> None:
         self._ask(_DEL_ADDRESS, _address(index, interface))
+
+    def pin_neighbour(self, index: int, address: str, mac: bytes) -> None:
+        """Add a permanent ARP entry for an IPv4 address, or replace the present one."""
+        self._ask(
+            _NEW_NEIGHBOUR,
+            _NEIGHBOUR.pack(socket.AF_INET, index, _PERMANENT, 0, 0),
+            attribute(_NEIGHBOUR_ADDRESS, socket.inet_aton(address)),
+            attribute(_NEIGHBOUR_MAC, mac),
+            flags=NLM_F_CREATE | _REPLACE,
+        )
 
     # qdiscs and classes
 

@@ -8,6 +8,7 @@ PLUGIN = Plugin(
         "data": "._own_data.section:DATA",
         "extensions": "._own_data.section:EXTENSIONS",
         "postgresql": ".section:POSTGRESQL",
+        "endpoint": "._endpoint:ENDPOINT",
         "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
         "pgbouncer": ".section:PGBOUNCER_SECTION",
         "pgbackrest": ".backups.pgbackrest:PGBACKREST_SECTION",

@@ -33,6 +33,7 @@ CLIENT_PROGRAMS: Final = (
 _OTHER_DATABASE: Final = re.compile(
     r"PG(HOST|HOSTADDR|PORT|DATABASE|USER|PASS\w+|SERVICE\w*|SSL\w*|REQUIRE\w+|GSS\w+|CHANNELBINDING)"
 )
+_ASKS_FOR_PRIMARY: Final = ("target_session_attrs", "targetServerType")
 _SYSTEM_DIRECTORY: Final = re.compile(r"(/usr(/local)?)?/s?bin/?")
 _PROVIDED: Final = (
     *("PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSFILE", "DATABASE_URL", "JDBC_DATABASE_URL"),
@@ -84,10 +85,40 @@ def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_l
     variables = {
         name: value for name, value in os.environ.items() if not (is_lab and _OTHER_DATABASE.fullmatch(name))
     }
-    variables |= connection_variables(config, is_lab=is_lab)
+    provided = connection_variables(config, is_lab=is_lab)
+    variables |= _without_help(provided) if settings.unassisted else provided
     variables.setdefault("PYTHONUNBUFFERED", "1")  # otherwise SIGTERM discards the end of its output
     stated = {name: Template(value).safe_substitute(variables) for name, value in settings.env.items()}
     return variables | stated | {"PATH": search_path(settings)}
+
+
+def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables in which only a URL that lists several hosts asks for the primary.
+
+    A list in PGHOST is useless without PGTARGETSESSIONATTRS, so the primary's name replaces it.
+    """
+    kept = {name: value for name, value in variables.items() if name != "PGTARGETSESSIONATTRS"}
+    if "," in kept["PGHOST"]:
+        kept.pop("PGHOSTADDR", None)
+        return kept | {"PGHOST": kept["OUTLAST_HOST"], "PGPORT": kept["OUTLAST_PORT"]}
+    for name in ("DATABASE_URL", "JDBC_DATABASE_URL"):
+        url, _, query = kept[name].partition("?")
+        others = [pair for pair in query.split("&") if pair.partition("=")[0] not in _ASKS_FOR_PRIMARY]
+        kept[name] = f"{url}?{'&'.join(others)}".removesuffix("?")
+    return kept
+
+
+def target_note(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
+    """Return whether Outlast keeps the program's libpq away from read-only servers, for the report."""
+    value = variables.get("PGTARGETSESSIONATTRS")
+    if not value:
+        return "PGTARGETSESSIONATTRS was not exported"
+    if settings.unassisted or "PGTARGETSESSIONATTRS" in settings.env:
+        return f"you set PGTARGETSESSIONATTRS={value}"
+    return (
+        f"it exported PGTARGETSESSIONATTRS={value}, which keeps libpq off a read-only server even with your own URL "
+        "(outlast assess -- PROGRAM does not)"
+    )
 
 
 def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str]:
@@ -133,4 +164,6 @@ def hosts_file(variables: Mapping[str, str], primary_address: str) -> str:
     if len(names) > 1:
         address = primary_address if primary_address in addresses else addresses[0]
         lines.append(f"{address:15} {PRIMARY_NAME} {variables['PGHOST']}")
+    elif names == [PRIMARY_NAME]:
+        lines.append(f"{primary_address:15} {PRIMARY_NAME}")
     return "\n".join(lines) + "\n"

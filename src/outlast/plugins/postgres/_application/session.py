@@ -25,11 +25,13 @@ from outlast.history.op import Ops, Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.wording import joined
 from outlast.hosts.base import Program
-from outlast.plugins.postgres._application import environment, sql_checks, worker
+from outlast.plugins.postgres._application import environment, private_directory, sql_checks, worker
+from outlast.plugins.postgres._application.primary_name import PrimaryName
 from outlast.plugins.postgres._application.recorded import attempts, with_commits
 from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres._application.tables import Tables
 from outlast.plugins.postgres._application.watch import CommitWatch, Measured
+from outlast.plugins.postgres._endpoint import ENDPOINT
 from outlast.plugins.postgres.builds._clients import client_bin_dir
 from outlast.plugins.postgres.builds._extensions import extension_advice
 from outlast.plugins.postgres.clients.own_program import ENDED
@@ -69,7 +71,8 @@ class ProgramSession:
         ]
         # On an attached cluster, the WAL is out of reach and holds other applications' commits too.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
-        self._watch = CommitWatch(self._cluster, config, tables, self._point_at) if is_lab else None
+        self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
+        self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
         application = worker.Application(
@@ -80,6 +83,8 @@ class ProgramSession:
             wait_for_port=settings.wait_for_port,
             restart=settings.restart,
             runtime=self._cluster.lab.runtime if is_lab else "",
+            silent_addresses=[node.address for node in self._cluster.spec.nodes if settings.unassisted],
+            private_directory=settings.private_directory,
         )
         self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
 
@@ -92,20 +97,13 @@ class ProgramSession:
                 (links / name).symlink_to(directory / name)
         return links
 
-    def _point_at(self, primary: str) -> None:
-        variables = environment.connection_variables(self._config, is_lab=True)
-        path = self._host.folder / worker.HOSTS_FILE
-        path.touch()
-        with path.open("r+") as file:  # in place, because it is mounted
-            file.write(environment.hosts_file(variables, self._cluster.lab.hosts[primary].address))
-            file.truncate()
-
     async def start(self) -> None:
         """Run the set-up commands, and begin to watch the servers."""
         self._log.unlink(missing_ok=True)
+        shutil.rmtree(self._host.folder / private_directory.STORE, ignore_errors=True)
         primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
         if self._watch:
-            self._point_at(primary)
+            self._name.follow(primary)
         if self._settings.setup:
             await self._set_up()
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
@@ -222,6 +220,7 @@ class ProgramSession:
         """Stop watching the servers, and store the program's output."""
         if self._watch:
             await self._watch.stop()
+            self._name.stop()
         await asyncio.to_thread(self._store_output)
 
     def _store_output(self) -> None:
@@ -289,6 +288,10 @@ class ProgramSession:
             r"\b(?:connect_timeout|tcp_user_timeout|keepalives_\w+)=[1-9]\d*", self._config.dsn
         )
         parts = [f"Outlast set {joined(timeouts)}" if timeouts else "Outlast set no timeouts"]
-        if self._watch and "," in self._variables["PGHOST"] and self._settings.argv:
+        parts.append(environment.target_note(self._settings, self._variables))
+        has_name = self._variables["OUTLAST_HOST"] == environment.PRIMARY_NAME
+        if has_name and (endpoint := ENDPOINT.of(self._cluster.spec)):
+            parts.append(endpoint.description)
+        elif has_name and self._settings.argv:
             parts.append("a driver that takes only one host gets a name that follows the primary at once")
         return "; ".join(parts)

@@ -97,6 +97,15 @@ COMMAND: Final = (
     ),
     Parameter("restart", "bool", None, "start a process again when it exits, as a supervisor would"),
     _Named("env", "string", None, "environment variables; $NAME stands for another one, such as $PGHOST"),
+    Parameter(
+        "unassisted",
+        "bool",
+        None,
+        "export no PGTARGETSESSIONATTRS, and keep a dead host silent; a cluster with an endpoint always does that",
+    ),
+    Parameter(
+        "private_directory", "bool", None, "discard what the program writes to its directory, after the run"
+    ),
     *SHARED,
     Parameter(
         "acked_ids",
@@ -128,6 +137,8 @@ class ProgramSettings:
     processes: Mapping[str, Command] = field(default_factory=dict)
     wait_for_port: int = 0
     restart: bool = False
+    unassisted: bool = False
+    private_directory: bool = False
     env: Mapping[str, str] = field(default_factory=dict)
     setup: Sequence[Command] = ()
     start_timeout: float | None = None

@@ -22,6 +22,9 @@ from pathlib import Path
 from typing import Final, TypedDict
 
 from outlast.hosts.agent import syscalls
+from outlast.net.rtnetlink import RtNetlink
+from outlast.net.ruleset import hardware_address
+from outlast.plugins.postgres._application import private_directory
 from outlast.plugins.postgres.clients._connection_probe import probing_connections
 from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
 from outlast.workloads import WORKLOADS
@@ -41,6 +44,8 @@ class Application(TypedDict):
     wait_for_port: int
     restart: bool
     runtime: str
+    silent_addresses: list[str]
+    private_directory: bool
 
 
 def _copy_hosts() -> None:
@@ -71,6 +76,13 @@ def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, state
     for name in ("HOME", "TMPDIR", "XDG_RUNTIME_DIR"):
         if name in env and name not in stated and not os.access(env[name], os.W_OK):
             del env[name]
+
+
+def _keep_silent(addresses: list[str]) -> None:
+    """Keep ARP from finding out that these hosts are gone. Behind a cloud's router, nothing reports that either."""
+    with contextlib.closing(RtNetlink()) as netlink:
+        for address in addresses:
+            netlink.pin_neighbour(socket.if_nametoindex("eth0"), address, hardware_address(address))
 
 
 def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
@@ -133,6 +145,11 @@ def main(arguments: list[str]) -> int:
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
     if application["runtime"]:
         _prepare_host(config, application["env"], application["runtime"], application["stated_variables"])
+    if application["silent_addresses"]:
+        _keep_silent(application["silent_addresses"])
+    if application["private_directory"]:
+        own = [Path.cwd(), Path(config.ops_folder).parent]
+        private_directory.make_private(Path(config.folder), Path.cwd() / private_directory.STORE, own)
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
         return _set_up(application["setup"], config.folder, env)

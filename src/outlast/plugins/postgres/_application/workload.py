@@ -9,8 +9,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.postgres._application.settings import ProgramSettings
+from outlast.plugins.postgres._endpoint import ENDPOINT
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
@@ -58,15 +59,23 @@ class ApplicationWorkload(ProgramWorkload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Return its one worker. The program runs in the user's directory, or in a copy if the lab cannot see that."""
+        from psycopg.conninfo import make_conninfo
+
+        from outlast.plugins.postgres._application.environment import PRIMARY_NAME
         from outlast.plugins.postgres.clients.own_program import CLIENTS
         from outlast.plugins.postgres.clients.program_files import _is_visible, stage_program
         from outlast.plugins.postgres.clients.sql_load import connected
+        from outlast.plugins.postgres.routes.libpq import LibpqRoute
+        from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
         argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
         if not await _is_visible(context.host, argv):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         clients = CLIENTS * (1 + len(self._settings(spec.params).processes))
-        return [replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))]
+        config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
+        if ENDPOINT.of(context.cluster.spec) and context.route == LibpqRoute.kind:
+            config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))
+        return [config]
 
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
@@ -87,11 +96,17 @@ class ApplicationWorkload(ProgramWorkload):
     def _program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
     ) -> ProgramRun:
+        from outlast.hosts.netns.host import NetnsHost
         from outlast.plugins.postgres._application.session import ProgramSession
         from outlast.plugins.postgres._application.tables import Tables
         from outlast.workloads import WORKLOADS
 
         settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
+        if ENDPOINT.of(context.cluster.spec):
+            settings = replace(settings, unassisted=True)
+        for name in ("unassisted", "private_directory"):
+            if getattr(settings, name) and not isinstance(context.host, NetnsHost):
+                raise ConfigError("requires a lab with the netns runtime", key=f"workload.{self.name}.{name}")
         others = [
             table
             for workload in specs

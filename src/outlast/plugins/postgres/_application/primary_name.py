@@ -1,0 +1,68 @@
+"""Keeps the name of the primary up to date in the program's /etc/hosts, which the connection probe shares."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from concurrent.futures import Future
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ClusterError, OutlastError
+from outlast.plugins.postgres._application import environment
+from outlast.plugins.postgres._endpoint import ENDPOINT, EndpointSpec
+from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+from outlast.workloads.config import WorkerConfig
+
+_RETURN_TIMEOUT_S: Final = 20.0
+
+
+class PrimaryName:
+    """The name follows a promotion at once, or as late as the cluster's ``endpoint`` says."""
+
+    def __init__(self, cluster: Cluster, config: WorkerConfig, hosts_file: Path) -> None:
+        self._cluster = cluster
+        self._config = config
+        self._file = hosts_file
+        self._loop = asyncio.get_running_loop()
+        self._primary = ""
+        self._moves: list[Future[None]] = []
+
+    def follow(self, primary: str) -> None:
+        """Note the newest primary. Any thread may call this."""
+        old, self._primary = self._primary, primary
+        endpoint = ENDPOINT.of(self._cluster.spec)
+        if not old or endpoint is None:
+            self._point_at(primary)
+        elif primary != old:
+            self._moves.append(
+                asyncio.run_coroutine_threadsafe(self._move(endpoint, old, primary), self._loop)
+            )
+
+    def stop(self) -> None:
+        """Drop the changes that are not due yet."""
+        for move in self._moves:
+            move.cancel()
+
+    async def _move(self, endpoint: EndpointSpec, old: str, new: str) -> None:
+        async def absence() -> str:
+            try:
+                await rows(self._cluster, old, "SELECT 1")
+            except OutlastError as error:
+                return error.message
+            return ""
+
+        if endpoint.awaits_old_primary and self._cluster.lab.hosts[old].is_on:
+            with contextlib.suppress(ClusterError):  # the name must move even if that node stays down
+                await wait_for(absence, _RETURN_TIMEOUT_S, f"{old} to return")
+        await asyncio.sleep(endpoint.stale_for)
+        self._point_at(new)
+
+    def _point_at(self, node: str) -> None:
+        variables = environment.connection_variables(self._config, is_lab=True)
+        self._file.touch()
+        with self._file.open("r+") as file:  # in place, because it is mounted
+            file.write(environment.hosts_file(variables, self._cluster.lab.hosts[node].address))
+            file.truncate()
