@@ -16,6 +16,7 @@ class FindingKind(StrEnum):
 
     LOST_WRITES = "lost_writes"
     TWO_WRITERS = "two_writers"
+    PROGRAM_ERROR = "program_error"
     NO_FAILOVER = "no_failover"
     NO_REJOIN = "no_rejoin"
     FEATURE_LOST = "feature_lost"
@@ -91,7 +92,7 @@ class AssessedFinding:
         by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost
             writes.
         lost_window_s: The length of the period in which the lost writes were acknowledged.
-        no_remedy: Why ``remedy`` is None.
+        no_remedy: Why ``remedy`` is None. If a program was assessed, the advice for it.
         other_failures: The titles of other failure scenarios with the same kind of finding and the same
             remedy.
         outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
@@ -217,6 +218,7 @@ class Assessment:
         stopped: The state that the cluster was left in and how to repair it, or "" if it needs no repair.
         tested_before: The results of the same cluster before its configuration last changed.
         compared_with: The directory of the assessment that has those results.
+        program: The command of the program that was assessed, or "" if the cluster was.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -252,3 +254,4 @@ class Assessment:
     stopped: str = ""
     tested_before: tuple[TestedFailure, ...] = ()
     compared_with: str = ""
+    program: str = ""

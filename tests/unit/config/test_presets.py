@@ -21,6 +21,7 @@ def addresses(spec: ClusterSpec) -> dict[str, str]:
 def test_the_presets_are_those_of_the_design():
     assert preset_names() == (
         "etcd",
+        "managed",
         "patroni",
         "patroni-3dcs",
         "pg_auto_failover",

@@ -24,7 +24,7 @@ SERVERS = f"{NODES} monitor"
 MEMBERS = f"{SERVERS} dcs proxy"
 
 ON_POSTGRESQL = {
-    "primary node": "archive_lost archiver_pause backup long_transaction mistake slot_drop "
+    "primary node": "archive_lost archiver_pause backup commit_reply_lost long_transaction mistake slot_drop "
     "statement_cancel_in_sync_wait wal_burst wal_full",
     "standby node": "promote_behind_manager recovery_conflict replay_pause walreceiver_block",
     NODES: "archive_silent backend_terminate bit_flip torn_page clock_drift clock_jump",
@@ -142,7 +142,7 @@ def test_each_fault_is_accepted_on_exactly_the_targets_that_it_applies_to(preset
         ("clocks", "clock_drift clock_jump"),
         ("tls", "ca_rotated cert_expired cert_wrong_name"),
         ("backup", "archive_lost archive_silent archiver_pause backup mistake"),
-        ("sync", "statement_cancel_in_sync_wait"),
+        ("sync", "commit_reply_lost statement_cancel_in_sync_wait"),
     ],
 )
 def test_turning_a_feature_off_refuses_exactly_the_faults_that_need_it(setting: str, names: str) -> None:

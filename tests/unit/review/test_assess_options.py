@@ -86,7 +86,8 @@ def test_every_option_is_for_the_review_or_listed_here():
         "--kubernetes",
         "--allow",
     }  # the tests of each place have these
-    assert names - LAB_OPTIONS.keys() - of_places == {
+    of_programs = {"--setup", "--http"}  # test_assess_program.py has these
+    assert names - LAB_OPTIONS.keys() - of_places - of_programs == {
         "sources",
         "--review-only",
         "--ignore",

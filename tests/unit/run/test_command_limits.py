@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.cli.experiments.drills import _with_program
+from outlast.cli.experiments._program_overrides import with_program
 from outlast.config import DrillSpec, load_drill
 from outlast.errors import ConfigError
 from outlast.plugins.postgres._application.settings import COMMAND, ProgramSettings
@@ -88,5 +88,5 @@ def test_a_setting_that_a_program_cannot_follow_is_refused(tmp_path: Path, workl
     ("env", "path"), [("={A: b}", "$PATH"), (".A=b", "$PATH"), ("={PATH: /x}", "/x"), (".PATH=/x", "/x")]
 )
 def test_other_variables_do_not_change_which_program_is_found(env, path):
-    overrides = _with_program("switchover", ["true"], (), [f"workload.command.env{env}"])
+    overrides = with_program("switchover", ["true"], (), [f"workload.command.env{env}"])
     assert load_drill("switchover", overrides).workload["command"].params["env"]["PATH"] == path

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 import click
@@ -20,6 +21,7 @@ from outlast.cli.options import (
 from outlast.cli.output import print_json, warn
 from outlast.cli.results.assessments import show_assessment
 from outlast.config.cluster import ClusterSpec
+from outlast.errors import ConfigError
 from outlast.experiments.assess._local_labs import local_labs
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess.assessor import AssessmentRequest, Assessor, with_programs
@@ -31,6 +33,7 @@ from outlast.hosts.state import new_run_folder
 from outlast.plugins._stack.assessed import assumptions, read_assessed
 from outlast.plugins._stack.next_steps import instead_of_translating, naming_next_steps
 from outlast.plugins._stack.section import SYSTEM, facts_of
+from outlast.plugins.postgres._endpoint import endpoint_of
 from outlast.plugins.postgres.importers.evidence import ImportOptions
 from outlast.report.assessment._plan import print_plan
 from outlast.systems.registry import system
@@ -55,10 +58,14 @@ async def assess_in_labs(
         and (advice := instead_of_translating(sources))
     ):
         warn(advice)
+    if endpoint_of(subject.spec):
+        raise ConfigError(
+            "this cluster imitates a managed database, so only a program can be assessed on it",
+            hint="add -- PROGRAM [ARGS…] at the end",
+        )
     _warn_of_unused_options(options, subject.spec, is_reviewed=review is not None)
     if review and subject.spec.system == SYSTEM:  # --set stack.ignore also turns rules off
         review = tuple(item for item in review if item.rule not in facts_of(subject.spec).get("ignore", ()))
-    progress, is_local = AssessProgress(), options.executor == LOCAL
     request = AssessmentRequest(
         spec=subject.spec,
         seed=options.seed,
@@ -73,19 +80,25 @@ async def assess_in_labs(
         review=review,
         _selection=FailureSelection(only=options.only, accepted=options.accept, skipped=options.skip),
         _may_run_over=not is_budget_stated(),
-        _on_verdict=partial(progress.show_verdict, as_json=options.as_json),
     )
+    return await run_in_labs(request, options)
+
+
+async def run_in_labs(request: AssessmentRequest, options: AssessOptions) -> int:
+    """Run an assessment, or only plan it, and print the result. Return the exit status."""
+    progress, is_local = AssessProgress(), options.executor == LOCAL
+    request = replace(request, _on_verdict=partial(progress.show_verdict, as_json=options.as_json))
     if options.dry_run:
         return show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
     if is_local:
         request = await with_programs(request, progress)
-    where = local_labs(subject.spec, options.jobs) if is_local else executors(options.executor, options.jobs)
+    where = local_labs(request.spec, options.jobs) if is_local else executors(options.executor, options.jobs)
     async with where as executor_for:
         assessor = Assessor(request, progress)
-        for warning in subject.warnings:
+        for warning in request.warnings:
             warn(warning)  # warn early, so that the user can fix the input before the labs start
-        warn_of_differences([subject.spec])
-        for line in assumptions(subject.spec):
+        warn_of_differences([request.spec])
+        for line in assumptions(request.spec):
             progress(line)
         store = new_run_folder("assess")
         labs = executor_for(store / "runs")

@@ -38,3 +38,4 @@ class AssessOptions(RunOptions):
     allow_network: bool = False
     kubernetes: str | None = None
     allow: tuple[str, ...] = ()
+    setup: tuple[str, ...] = ()

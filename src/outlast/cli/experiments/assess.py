@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -33,6 +36,7 @@ from outlast.cli.options import (
 from outlast.cli.output import asynchronous, warn
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
+from outlast.config.loader import PRESETS
 from outlast.errors import ConfigError
 from outlast.experiments.assess._selection import failure_names
 from outlast.experiments.assess.objectives import read_objectives
@@ -61,15 +65,47 @@ _NOT_FOR_A_REVIEW: Final = (
 """These would change what is reviewed, or promise a file. All other options only steer labs, and get a warning."""
 
 
-@click.command()
-@click.argument("sources", metavar="FILE…|PRESET|LAB", nargs=-1)
+_PROGRAM: Final = "outlast.assessed_program"
+
+
+class _AssessCommand(click.Command):
+    """Takes the arguments after ``--`` as a program, unless they are sources."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Move the program and its arguments to ``ctx.meta``, and parse the rest."""
+        if "--" in args:
+            own, rest = args[: args.index("--")], args[args.index("--") + 1 :]
+            if rest and _is_program(rest, self.make_parser(ctx).parse_args(list(own))[0]):
+                ctx.meta[_PROGRAM], args = rest, own
+        return super().parse_args(ctx, args)
+
+
+def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
+    """before: the options and sources that precede the words."""
+    sources = before.get("sources")
+    if isinstance(sources, tuple | list) and any(source in PRESETS for source in sources):
+        return True
+    are_sources = all(word == STANDARD_STREAM or word in PRESETS or os.path.lexists(word) for word in words)
+    if before.get("review_only") is True:
+        return not are_sources and bool(shutil.which(words[0]))
+    return not are_sources or (words[0] not in PRESETS and bool(shutil.which(words[0])))
+
+
+@click.command(cls=_AssessCommand)
+@click.argument("sources", metavar="FILE…|PRESET|LAB [-- PROGRAM…]", nargs=-1)
 @collect(
     AssessOptions,
+    click.option(
+        "--setup",
+        multiple=True,
+        metavar="COMMAND",
+        help="Shell command to run before PROGRAM in each lab, such as a migration. Can be repeated.",
+    ),
     click.option(
         "--rto",
         type=Duration(),
         metavar="D",
-        help="Maximum acceptable downtime. Default: derived from the cluster manager's timeouts.",
+        help="Maximum acceptable downtime. Default: derived from the cluster's timeouts, plus 30s for a PROGRAM.",
     ),
     click.option(
         "--rpo",
@@ -201,8 +237,19 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     Pass your configuration files (any format that ``outlast import`` reads), a cluster file, a preset or an attached
     cluster. All experiments run on local copies of the configuration, unless you add --in-place. Press Ctrl-C to stop
     early and see the findings so far. Add -v for the full report.
+
+    With a PROGRAM after --, the verdict is about that program instead. It runs unmodified through the failures that a
+    client notices, on a preset or a cluster file. The default, managed, imitates Amazon RDS and Aurora.
     """
     started_ns = now_ns()
+    if program := click.get_current_context().meta.get(_PROGRAM):
+        from outlast.cli.experiments._assess_program import assess_program  # here: it loads psycopg
+
+        _check_reports(sources, options)
+        objectives = read_objectives(options.rto, options.rpo)
+        return await assess_program(sources, program, options, objectives, started_ns)
+    if options.setup:
+        raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
     if not sources and not options.compose:
         raise ConfigError(
             "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
@@ -216,7 +263,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     if options.allow and options.kubernetes is None:
         hint = "for an attached cluster, pass it to outlast attach"
         raise ConfigError("requires --kubernetes", key="--allow", hint=hint)
-    check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
+    _check_reports(sources, options)
     require_rules(options.ignore, "--ignore")
     if options.sarif_file:
         check_sarif_file(options.sarif_file, sources)
@@ -227,8 +274,6 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
             )
     if options.review_only:
         return _review_only(sources, options)
-    if options.dry_run and (options.html_file or options.junit_file or options.sarif_file):
-        raise ConfigError("writes no report", key="--dry-run", hint="omit --html, --junit and --sarif")
     if options.in_place or options.compose or options.kubernetes is not None:
         from outlast.cli.experiments._assess_place import assess_at_place  # here: it loads psycopg
 
@@ -239,6 +284,13 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     )
 
     return await assess_in_labs(sources, options, objectives, review, started_ns)
+
+
+def _check_reports(sources: tuple[str, ...], options: AssessOptions) -> None:
+    check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
+    is_plan = options.dry_run and not options.review_only
+    if is_plan and (options.html_file or options.junit_file or options.sarif_file):
+        raise ConfigError("writes no report", key="--dry-run", hint="omit --html, --junit and --sarif")
 
 
 def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 from collections.abc import Sequence
@@ -18,6 +17,7 @@ from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments._drill_options import DrillOptions as DrillOptions
 from outlast.cli.experiments._drill_options import alerts_cluster, read_foreign
+from outlast.cli.experiments._program_overrides import with_program
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
@@ -47,7 +47,6 @@ from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec, split_overrides
 from outlast.config.document import Document
 from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
-from outlast.config.overrides import parse_override
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.experiments.drill_formats import format_of
 from outlast.experiments.single_drill import plan_requested
@@ -99,44 +98,6 @@ def _given_program() -> list[str]:
     """Return the program of the current command line, or []."""
     context = click.get_current_context(silent=True)
     return list(context.meta.get(_PROGRAM, ())) if context else []
-
-
-def _with_program(
-    name: str, program: Sequence[str], setup: Sequence[str], overrides: Sequence[str]
-) -> list[str]:
-    """Add the overrides that make a drill run the user's program. Raises ConfigError if ``--set`` conflicts."""
-    if not program:
-        if setup:
-            raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
-        return list(overrides)
-    settings: dict[str, object] = {}
-    keeps_path = False
-    written = None if name == BY_HAND else drill_document(name).data.get("workload")
-    if not isinstance(written, dict) or not written.get("command"):
-        keeps_path = bool(shutil.which(program[0]))
-        replaced = written.get("pgbench") if isinstance(written, dict) else None
-        given = replaced if isinstance(replaced, dict) else {}
-        kept = {
-            key: given[key] for key in ("setup", "start_timeout", "stored_ids", "invariants") if key in given
-        }
-        settings["workload"] = {"command": kept}
-    settings["workload.command.argv"] = list(program)
-    if setup:
-        settings["workload.command.setup"] = [["sh", "-c", command] for command in setup]
-    for override in map(parse_override, overrides):
-        key = ".".join(override.path[:3])
-        if key in ("workload", "workload.command", *settings):
-            raise ConfigError(
-                "would replace the program after --, or its --setup",
-                key=f"--set {key}",
-                hint="set single parameters, as in --set workload.command.restart=true",
-            )
-        if key == "workload.command.env":
-            names = override.path[3:] or override.value
-            keeps_path &= isinstance(names, tuple | dict) and "PATH" not in names
-    first = [f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in settings.items()]
-    # With the user's PATH unchanged, "python" is the one that the shell would run.
-    return [*first, *overrides, *(["workload.command.env.PATH=$PATH"] if keeps_path else [])]
 
 
 def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
@@ -239,7 +200,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         return await _alerts(options, for_cluster)
     if options.rules_file is not None:
         raise ConfigError(f"can be used only with the {ALERTS} drill", key="--alerts")
-    planned = [plan(name, options, _with_program(name, program, options.setup, overrides)) for name in names]
+    planned = [plan(name, options, with_program(name, program, options.setup, overrides)) for name in names]
     reports, stores = [], []
     for name, (ready, spec) in zip(names, planned, strict=True):
         replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
@@ -322,7 +283,7 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
         planned, _spec = plan(
             name,
             replace(options, lab=cluster.lab.name),
-            _with_program(name, _given_program(), options.setup, overrides),
+            with_program(name, _given_program(), options.setup, overrides),
         )
         lines += await dry_run(cluster, planned.plan, options.seed)
     if options.as_json:

@@ -37,6 +37,7 @@ from outlast.experiments.assess._place import (
     PlacedRun,
     PlaceUnusableError,
 )
+from outlast.experiments.assess._program import program_experiment, program_outcome
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess._status import TrialStatus, label_of, statuses
 from outlast.experiments.assess.cases import (
@@ -67,6 +68,7 @@ from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
 from outlast.report._versions import merged_versions, unobserved_in
 from outlast.run._shared_lab import needs_first_primary
+from outlast.systems._program_failures import AssessedProgram
 from outlast.systems.assessment import FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
@@ -97,6 +99,7 @@ class AssessmentRequest:
         _on_verdict: Gets the results so far, once, if the verdict is known while work remains.
         _may_run_over: Whether the list and its fix may take up to ``_OVERTIME_S`` longer than the budget.
         _place: Runs the failures instead of labs.
+        _program: The user's program and its list, if that is assessed instead of the cluster.
     """
 
     spec: ClusterSpec
@@ -114,6 +117,13 @@ class AssessmentRequest:
     _may_run_over: bool = False
     _on_verdict: Callable[[Assessment], None] = lambda _assessment: None
     _place: AssessedPlace | None = None
+    _program: AssessedProgram | None = None
+
+
+def _failures_in_labs(request: AssessmentRequest, spec: ClusterSpec) -> Sequence[FailureMode]:
+    if request._program:
+        return [failure.mode for failure in request._program.failures]
+    return system(spec.system).failures(spec)
 
 
 async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
@@ -128,7 +138,7 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
     check_spec(spec := _on_free_ports(request.spec))
     build_folders(spec)  # raises for a --bin that does not exist
     if request._selection.only or request._selection.accepted:  # a misspelt name must not wait for a download
-        request._selection.check_names(system(spec.system).failures(spec))
+        request._selection.check_names(_failures_in_labs(request, spec))
     await provide_programs(spec, lab_folder("assess"), progress)
     return replace(request, started_ns=request.started_ns + now_ns() - before_ns)
 
@@ -158,7 +168,7 @@ class Assessor:
         self._simulates = request.simulate and not request._selection.only and place is None
         unsimulated = "the assessment ended before it" if self._simulates else "the simulation was turned off"
         self._proposals = suspects.Proposals(
-            not_tested=[] if place else [UntestedItem(suspects.WHAT, unsimulated)]
+            not_tested=[] if place or request._program else [UntestedItem(suspects.WHAT, unsimulated)]
         )
         self._activity = ""
         self._has_told_verdict = False
@@ -171,7 +181,7 @@ class Assessor:
         self._not_selected: list[FailureMode] = []
         if place is None:
             check_spec(spec)
-        self._add_selected(self._allowed_at(place) if place else system(spec.system).failures(spec))
+        self._add_selected(self._allowed_at(place) if place else _failures_in_labs(request, spec))
         if not self._cases and self._refused:
             raise UnavailableError(
                 f"none of the failure scenarios can be tested on this cluster: {self._refused[0].reason}"
@@ -299,13 +309,20 @@ class Assessor:
         try:
             if failure.drill.name in selection.skipped:
                 raise UnavailableError("it was skipped")
-            experiment = experiment_of(failure, self._spec, objectives.rto_s, self._place)
+            experiment = self._experiment(failure)
         except (ConfigError, UnavailableError) as error:
             self._refused.append(UntestedItem(failure.drill.title or failure.drill.name, error.message))
             self._lacks_failure = True
             return error.message
         self._cases.append(FailureCase(experiment, objectives, self._remedied, selection=selection))
         return ""
+
+    def _experiment(self, failure: FailureMode) -> Experiment:
+        program, rto_s = self._request._program, self._request.objectives.rto_s
+        if program is None:
+            return experiment_of(failure, self._spec, rto_s, self._place)
+        own = next(entry for entry in program.failures if entry.mode is failure)
+        return program_experiment(replace(own, spec=_on_free_ports(own.spec)), rto_s)
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
         if (texts := setting_texts(settings)) not in self._remedied_specs:
@@ -320,6 +337,8 @@ class Assessor:
         """What the list leaves out. Every checkpoint needs it, and it is slow to derive."""
         if self._place:
             return self._place.untested(self._spec)
+        if self._request._program:
+            return self._request._program.untested
         return system(self._spec.system).untested_failures(self._spec)
 
     @property
@@ -519,6 +538,8 @@ class Assessor:
             )
             return outcome_of(await self._place.run(run), experiment, seed, None)
         words = ["drill", trial.file, "--seed", str(seed), *self._files.packed_option(trial)]
+        if experiment._program:  # what it leaves in a lab is unknown, so it gets a new one
+            return program_outcome(await labs.run(words), experiment, seed)
         if not isinstance(labs, LocalLabs) or trial.outcomes or trial.suspected:
             return outcome_of(await labs.run(words), experiment, seed, trial.suspected)
         kind = (setting_texts(trial.settings), drill.route, *drill.workload)
@@ -545,7 +566,9 @@ class Assessor:
         """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
         is_complete = self._is_complete
         assessment = self._assessment("complete" if is_complete else "interrupted")
-        is_known = assessment.verdict == "fail" or (is_complete and self._place is None)
+        is_known = assessment.verdict == "fail" or (
+            is_complete and self._place is None and not self._request._program
+        )
         if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
             self._request._on_verdict(assessment)
@@ -606,6 +629,7 @@ class Assessor:
             not_selected=tuple(left_out),
             place=self._place.title if self._place else "",
             stopped=self._stopped,
+            program=request._program.command if request._program else "",
         )
         return self._place.completed(assessment) if self._place else assessment
 

@@ -261,7 +261,7 @@ class Confirmed:
         """Why the configuration stops writes on purpose until the repair, or "". That still fails an assessment."""
         experiment = self.case.experiment
         is_downtime = self.kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
-        if not is_downtime or not experiment.drill.unaided or self._is_risk:
+        if not is_downtime or not experiment.drill.unaided or self._is_risk or experiment._program:
             return ""
         has_waited = self.kind is FindingKind.SLOW_RECOVERY and not self.worst.outage_ended
         if has_waited and experiment.failure.needs_manual_recovery:
@@ -291,7 +291,7 @@ class Confirmed:
         """
         if self.case.suspicion or self.case._is_accepted_by_name or self._is_risk or self.intended_wait:
             return ()
-        return self.case.remedies_for(self.symptom)
+        return () if self.case.experiment._program else self.case.remedies_for(self.symptom)
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return its part of the recommended change, or else its smallest remedy. None if that has failed."""

@@ -15,6 +15,7 @@ from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST
 from outlast.run.preflight import preflight
 from outlast.run.prepare import plan_drill
+from outlast.systems._program_failures import ProgramFailure
 from outlast.systems.assessment import FailureMode
 
 _HELD_MAX: Final = 4.0
@@ -37,6 +38,7 @@ class Experiment:
         allowance_s: By how much that is below the RTO, because the fault may not land at the worst time.
         _after_healing_s: The limit on the recovery that follows the healing, if its faults are healed on time.
         _place: Where it runs, or None for a lab.
+        _program: Its failure, if it tests the user's program.
     """
 
     failure: FailureMode
@@ -47,6 +49,7 @@ class Experiment:
     allowance_s: float = 0.0
     _after_healing_s: float | None = None
     _place: AssessedPlace | None = None
+    _program: ProgramFailure | None = None
 
     @property
     def title(self) -> str:

@@ -142,6 +142,8 @@ def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
 
 
 def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
+    if finding.case.experiment._program:
+        return finding.worst.found[finding.kind].advice
     if finding._is_risk:
         reason = sentence(finding.case.experiment.failure.unavoidable)
         return f"{reason} {advice.without_remedy(finding)}".rstrip()
@@ -227,6 +229,8 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
         return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
+    if experiment._program and not trial.is_complete and not row.fails_with:
+        return replace(row, note=f"no verdict: {runs[-1].gap}")
     if all(_was_cut_short(case, run) for run in timed):
         return replace(row, note=_CUT_SHORT)
     is_late = FindingKind.SLOW_RECOVERY in (*row.fails_with, *row.accepted_kinds)

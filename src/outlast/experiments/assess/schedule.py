@@ -118,7 +118,7 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
     if (rounds and (required or verifying)) or cannot_start(before):
         return  # a further finding needs the machine for another round
-    if place is not None:
+    if place is not None or any(case.experiment._program for case in before):
         return  # it runs only what the verdict needs
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))

@@ -23,6 +23,7 @@ PLUGIN = Plugin(
         "ca_rotated": ".faults.certificate:FAULTS",
         "cert_expired": ".faults.certificate:FAULTS",
         "cert_wrong_name": ".faults.certificate:FAULTS",
+        "commit_reply_lost": ".faults.walreceiver_block:FAULTS",
         "connections_exhausted": ".faults.connections_exhausted:FAULTS",
         "logical_upgrade": ".faults.upgrade:FAULTS",
         "long_transaction": ".faults.long_transaction:FAULTS",

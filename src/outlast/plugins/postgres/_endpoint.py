@@ -15,8 +15,10 @@ from outlast.config.sections import ClusterSection, settings_class
 class EndpointSpec:
     """How the name follows a promotion."""
 
-    stale_for: DurationS = Field(
-        default=5.0, description="how long the name still resolves to the old primary after a promotion"
+    stale_for: DurationS | None = Field(
+        default=None,
+        description="how long the name still resolves to the old primary after a promotion; null gives your program "
+        "the list of nodes instead",
     )
     awaits_old_primary: Switch = Field(
         default=False,
@@ -24,22 +26,34 @@ class EndpointSpec:
     )
 
     @property
+    def stale_s(self) -> float:
+        return self.stale_for or 0.0
+
+    @property
     def description(self) -> str:
         """What the lab does, for a report."""
-        stale = f"stays stale for {self.stale_for:g} s after a promotion"
+        stale = f"stays stale for {self.stale_s:g} s after a promotion"
         return f"the lab imitates a managed database, whose one name {stale}"
 
 
+def endpoint_of(spec: ClusterSpec) -> EndpointSpec | None:
+    """Return a cluster's endpoint, or None if it has none."""
+    endpoint = ENDPOINT.of(spec)
+    return None if endpoint.stale_for is None else endpoint
+
+
 def _check(spec: ClusterSpec) -> None:
-    if ENDPOINT.of(spec) and spec.runtime != "netns":
+    if endpoint_of(spec) is None:
+        if ENDPOINT.of(spec).awaits_old_primary:
+            raise problem("requires endpoint.stale_for", "endpoint", "awaits_old_primary")
+    elif spec.runtime != "netns":
         raise problem("requires the netns runtime", "endpoint")
 
 
-ENDPOINT: Final[ClusterSection[EndpointSpec | None]] = ClusterSection(
+ENDPOINT: Final[ClusterSection[EndpointSpec]] = ClusterSection(
     "endpoint",
-    lambda: None,
-    "give your own program one name for the primary instead of a list of nodes, as {stale_for, awaits_old_primary}",
-    annotation=EndpointSpec | None,
+    EndpointSpec,
+    "one name for the primary, through which your own program connects, as on a managed database",
     needs_servers=True,
     check=_check,
 )

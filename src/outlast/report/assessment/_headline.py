@@ -26,6 +26,7 @@ def add_headline(out: Lines, assessment: Assessment) -> None:
             out.line(indent, (line, ""))
         else:
             out.prose(line, "yellow", indent)
+    out.prose(f"Program: {assessment.program}" if assessment.program else "", "dim", indent)
     out.prose(assessment.cluster, "dim", indent)
     out.prose(f"Tested {assessment.place}." if assessment.place else "", "dim", indent)
     out.prose(versions_line(assessment.versions), "dim", indent)
@@ -61,5 +62,6 @@ def _early_text(assessment: Assessment) -> str:
     else:
         first = next((item.summary for item in assessment.review if item.severity == "error"), "")
         reason = f"The review found {counted(assessment.review, 'error')} in your files: {sentence(first)}"
-    rest = "the other failures" if assessment.in_place else "the other failures and a fix"
+    tries_fix = not (assessment.in_place or assessment.program)
+    rest = "the other failures and a fix" if tries_fix else "the other failures"
     return f"{reason} The assessment goes on, to test {rest}."

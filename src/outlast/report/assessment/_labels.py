@@ -9,6 +9,7 @@ from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
 FINDING_TITLES: Final = {
     FindingKind.LOST_WRITES: "Data loss",
     FindingKind.TWO_WRITERS: "Split brain",
+    FindingKind.PROGRAM_ERROR: "Program error",
     FindingKind.NO_FAILOVER: "No failover",
     FindingKind.NO_REJOIN: "A node does not rejoin",
     FindingKind.FEATURE_LOST: "A feature stops working",

@@ -38,7 +38,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
     if not rows and not assessment.tested_with_fix:
         return
     passed = [row for row in rows if _is_unremarkable(row, assessment)]
-    if len(passed) <= _PASSED_ROWS_MAX and len(rows) <= rows_max:
+    if (len(passed) <= _PASSED_ROWS_MAX or assessment.program) and len(rows) <= rows_max:
         passed = []
     notable = sorted((row for row in rows if row not in passed), key=lambda row: not row.failed)
     new = [failure for failure in only_with_fix(assessment) if failure.fails_with]

@@ -69,7 +69,7 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
     details = {
         "also after": "; ".join(finding.other_failures),
         "cause": finding.cause,
-        "no fix": finding.no_remedy,
+        "advice" if assessment.program else "no fix": finding.no_remedy,
     }
     if remedy := finding.remedy:
         details["fix"] = " ".join(assignments(remedy.settings))

@@ -22,6 +22,7 @@ from outlast.report.assessment.wording import count, elapsed, listed, seconds
 _WHAT_HAPPENED: Final = {
     FindingKind.LOST_WRITES: "lost committed writes",
     FindingKind.TWO_WRITERS: "let two primaries accept writes",
+    FindingKind.PROGRAM_ERROR: "broke the program",
     FindingKind.NO_FAILOVER: "did not fail over",
     FindingKind.NO_REJOIN: "left a node unable to rejoin",
     FindingKind.FEATURE_LOST: "did not restore everything that worked before",
@@ -48,11 +49,17 @@ def answer(assessment: Assessment) -> str:
 def _result(assessment: Assessment) -> str:
     differs = decisive_summary(assessment.differences)
     subject = "A modified copy of this configuration" if differs else "This configuration"
+    if assessment.program:
+        subject = "On a modified copy of this configuration, your program" if differs else "Your program"
     errors = counted(assessment.review, "error")
     is_fixed = assessment.recommendation is not None and assessment.recommendation.verified
     exceptions = _counted_exceptions(assessment)
     also = f" It also has {exceptions}." if exceptions else ""
     if failing := [finding for finding in by_severity(assessment.findings) if fails(finding)]:
+        if assessment.program:
+            tested = listed_failures(assessment)
+            failed = sum(bool(failure.fails_with) for failure in tested)
+            return f"{subject} did not survive {failed} of {count(len(tested), 'tested failure')}.{also}"
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
         if _fix_passed_selection(assessment):
@@ -76,9 +83,8 @@ def _result(assessment: Assessment) -> str:
         )
     if not tested_failures_passed(assessment):
         tested = count(len(listed_failures(assessment)), "tested failure")
-        return (
-            f"There is no verdict: the results of {tested} are not enough to assess this configuration.{also}"
-        )
+        what = "your program" if assessment.program else "this configuration"
+        return f"There is no verdict: the results of {tested} are not enough to assess {what}.{also}"
     return f"{subject} {'; '.join([*_survival(assessment), *_remarks(assessment)])}."
 
 

@@ -17,7 +17,7 @@ from outlast.report.assessment._columns import add_columns
 from outlast.report.assessment._exceptions import acceptance_notes
 from outlast.report.assessment._headline import add_headline
 from outlast.report.assessment._screen import LABEL_WIDTH, one_screen
-from outlast.report.assessment._summary_table import cell_span
+from outlast.report.assessment._summary_table import add_summary_table, cell_span
 from outlast.report.assessment._with_fix import (
     AFTER_HEALING,
     apply_command,
@@ -41,7 +41,7 @@ from outlast.report.assessment.summary import (
     unverified_advice,
 )
 from outlast.report.assessment.wording import listed, sentence
-from outlast.report.lines import Lines, Span
+from outlast.report.lines import WIDTH_MAX, Lines, Span
 
 _LIST_CHARS_MAX: Final = 130
 _REASON_CHARS_MAX: Final = 45
@@ -55,7 +55,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     _recommendation(out, assessment, verbose)
     add_review(out, assessment.review)
     for entry in finding_entries(assessment):
-        _finding(out, entry, verbose)
+        _finding(out, entry, verbose, is_programs=bool(assessment.program))
     _limits(out, assessment, verbose)
     out.line()
     out.prose(simulation_note(assessment))
@@ -73,13 +73,30 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
     Args:
         reference: The argument with which ``outlast report`` finds the assessment.
     """
-    out = one_screen(console, assessment)
+    out = _program_summary(console, assessment) if assessment.program else one_screen(console, assessment)
     if remedy := assessment.recommendation:
         _patch(out, assessment, remedy.changes)
     add_before_after(out, assessment)
     out.line()
     out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
     out.print()
+
+
+def _program_summary(console: Console, assessment: Assessment) -> Lines:
+    """A program's list is short, and its advice is of no use if it is cut off, so nothing is left out."""
+    out = Lines(console, 3, LABEL_WIDTH)
+    out.width = min(out.width, WIDTH_MAX)
+    add_headline(out, assessment)
+    add_differences(out, assessment.differences)
+    add_summary_table(out, assessment, len(assessment.tested))
+    for failure in assessment.tested:
+        out.prose(sentence(failure.note), "yellow", (f"{failure.name}: ", "yellow"))
+    for note in acceptance_notes(assessment):
+        out.prose(note)
+    for entry in finding_entries(assessment):
+        _finding(out, entry, verbose=False, is_programs=True)
+    _limits(out, assessment, verbose=True)
+    return out
 
 
 def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) -> None:
@@ -144,7 +161,7 @@ def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
 
 
-def _finding(out: Lines, entry: FindingEntry, verbose: bool) -> None:
+def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: bool) -> None:
     finding = entry.finding
     style = "bold red" if entry.fails else "bold yellow"
     out.line()
@@ -153,13 +170,16 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool) -> None:
     )
     out.prose(sentence(finding.summary), lead=("   ", ""))
     others = finding.other_failures
-    out.field("Failure", finding.failure + (f" (and {len(others)} more)" if others and not verbose else ""))
-    out.field("Also after", "; ".join(others) if verbose else "")
-    if entry.fails or verbose:
+    is_full = verbose or is_programs
+    out.field("Failure", finding.failure + (f" (and {len(others)} more)" if others and not is_full else ""))
+    out.field("Also after", "; ".join(others) if is_full else "")
+    if entry.fails or is_full:
         out.field("Cause", sentence(finding.cause))
     if verbose:
         _timeline(out, entry)
-    if finding.remedy is None:
+    if is_programs:
+        out.field("Advice", finding.no_remedy)
+    elif finding.remedy is None:
         out.field(
             "No fix", sentence(finding.no_remedy) if entry.fails or finding.remaining_risk or verbose else ""
         )
@@ -248,7 +268,10 @@ def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
     if assessment.warnings:
         out.heading("Warnings")
     for warning in assessment.warnings:
-        out.prose(warning, lead=("   - ", "yellow"))
+        first, *quoted = warning.split("\n")
+        out.prose(first, lead=("   - ", "yellow"))
+        for line in quoted:
+            out.line((f"     {line}", "dim"))
     if assessment.not_tested:
         out.heading("Not tested")
     # Without a finding, the reasons explain the verdict. After a failure, long reasons would distract from

@@ -10,7 +10,7 @@ from typing import Final
 
 from outlast.errors import ClusterError, OutlastError
 from outlast.plugins.postgres._application import environment
-from outlast.plugins.postgres._endpoint import ENDPOINT, EndpointSpec
+from outlast.plugins.postgres._endpoint import EndpointSpec, endpoint_of
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
@@ -33,7 +33,7 @@ class PrimaryName:
     def follow(self, primary: str) -> None:
         """Note the newest primary. Any thread may call this."""
         old, self._primary = self._primary, primary
-        endpoint = ENDPOINT.of(self._cluster.spec)
+        endpoint = endpoint_of(self._cluster.spec)
         if not old or endpoint is None:
             self._point_at(primary)
         elif primary != old:
@@ -57,7 +57,7 @@ class PrimaryName:
         if endpoint.awaits_old_primary and self._cluster.lab.hosts[old].is_on:
             with contextlib.suppress(ClusterError):  # the name must move even if that node stays down
                 await wait_for(absence, _RETURN_TIMEOUT_S, f"{old} to return")
-        await asyncio.sleep(endpoint.stale_for)
+        await asyncio.sleep(endpoint.stale_s)
         self._point_at(new)
 
     def _point_at(self, node: str) -> None:

@@ -31,7 +31,7 @@ from outlast.plugins.postgres._application.recorded import attempts, with_commit
 from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres._application.tables import Tables
 from outlast.plugins.postgres._application.watch import CommitWatch, Measured
-from outlast.plugins.postgres._endpoint import ENDPOINT
+from outlast.plugins.postgres._endpoint import endpoint_of
 from outlast.plugins.postgres.builds._clients import client_bin_dir
 from outlast.plugins.postgres.builds._extensions import extension_advice
 from outlast.plugins.postgres.clients.own_program import ENDED
@@ -290,7 +290,7 @@ class ProgramSession:
         parts = [f"Outlast set {joined(timeouts)}" if timeouts else "Outlast set no timeouts"]
         parts.append(environment.target_note(self._settings, self._variables))
         has_name = self._variables["OUTLAST_HOST"] == environment.PRIMARY_NAME
-        if has_name and (endpoint := ENDPOINT.of(self._cluster.spec)):
+        if has_name and (endpoint := endpoint_of(self._cluster.spec)):
             parts.append(endpoint.description)
         elif has_name and self._settings.argv:
             parts.append("a driver that takes only one host gets a name that follows the primary at once")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres._endpoint import ENDPOINT
+from outlast.plugins.postgres._endpoint import endpoint_of
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ class ApplicationWorkload(ProgramWorkload):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         clients = CLIENTS * (1 + len(self._settings(spec.params).processes))
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
-        if ENDPOINT.of(context.cluster.spec) and context.route == LibpqRoute.kind:
+        if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:
             config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))
         return [config]
 
@@ -102,7 +102,7 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast.workloads import WORKLOADS
 
         settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
-        if ENDPOINT.of(context.cluster.spec):
+        if endpoint_of(context.cluster.spec):
             settings = replace(settings, unassisted=True)
         for name in ("unassisted", "private_directory"):
             if getattr(settings, name) and not isinstance(context.host, NetnsHost):

@@ -2,11 +2,13 @@
 
 This also makes it possible to cancel a commit that is waiting for a synchronous standby. PostgreSQL then
 reports success, with a warning that the transaction is committed only locally (PostgreSQL manual, "Planning for
-High Availability").
+High Availability"). If its session is terminated instead, the commit stands, but the client gets no reply.
 """
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import random
 import signal
 from collections.abc import Mapping
@@ -14,22 +16,26 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
+from outlast.errors import HostError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target, pids_of
 from outlast.faults.probes import pause_ended
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.history.wording import plural
 from outlast.plugins.postgres.faults._servers import host_pids
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster, HasLogs, Role
 from outlast.systems.wait import wait_for
+from outlast.timeout_scaling import unscaled
 
 _RECEIVER: Final = "SELECT pid FROM pg_stat_wal_receiver WHERE pid IS NOT NULL"
 _WAITERS: Final = """
 SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND backend_type = 'client backend'
 """
 CANCELLED: Final = b"canceling wait for synchronous replication due to user request"
+_TERMINATED: Final = b"canceling the wait for synchronous replication and terminating connection"
+_GATHER_S: Final = 1.0
+"""After the first commit has blocked, those of the other sessions get this long to block too."""
 
 
 class WalReceiverBlock(SqlFault):
@@ -150,11 +156,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         """Count the cancellation warnings that the server has logged since ``prepare``."""
         count = 0
         for target in injection.targets:
-            ends = of_target(injection, "log_ends", target)
-            cancelled = 0
-            for name, path in _logs(cluster, target).items():
-                end = ends.get(name) if isinstance(ends, Mapping) else 0
-                cancelled += _read_from(path, int(str(end or 0))).count(CANCELLED)
+            cancelled = _logged_since(cluster, injection, target, CANCELLED)
             if not cancelled:
                 return Effect(
                     False, f"{target}: the server log shows no cancelled wait for synchronous replication"
@@ -177,6 +179,58 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         """
         await _signal(cluster, injection, signal.SIGTERM)
         await _signal(cluster, injection, signal.SIGCONT)
+
+
+class CommitReplyLost(StatementCancelInSyncWait):
+    """Holds up commits in their wait for a standby, terminates their sessions, and lets the standbys go on."""
+
+    name = "commit_reply_lost"
+    about = "close the connections of commits that have succeeded, before their clients get the reply"
+    params = (Param("wait_s", 20.0, "s", "how long to wait for a client to commit"),)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Reject a negative ``wait_s``."""
+        number(params, "wait_s")
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Wait for a commit of a client other than Outlast's connection probe, and terminate all that are waiting."""
+        waiters = f"{_WAITERS} AND query NOT LIKE '%outlast_connections%'"
+        await _signal(cluster, injection, signal.SIGSTOP)
+        try:
+            for target in injection.targets:
+
+                async def no_commit(target: str = target) -> str:
+                    return "" if await rows(cluster, target, waiters) else "no commit is waiting"
+
+                with contextlib.suppress(StalledError):  # ``effective`` reports that
+                    await wait_for(no_commit, unscaled(number(injection.params, "wait_s")), "a commit")
+                    await asyncio.sleep(_GATHER_S)
+                    await rows(cluster, target, f"SELECT pg_terminate_backend(pid) FROM ({waiters}) w")
+        finally:
+            await _signal(cluster, injection, signal.SIGCONT)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Count the commits whose termination the server has logged since ``prepare``."""
+        count = sum(_logged_since(cluster, injection, target, _TERMINATED) for target in injection.targets)
+        if not count:
+            return Effect(False, f"no client committed within {number(injection.params, 'wait_s'):g} s")
+        return Effect(True, f"{plural(count, 'commit')} succeeded without a reply to the client")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Report completion, because ``act`` has resumed the WAL receivers."""
+        return End(Ending.COMPLETED, "")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Resume the WAL receivers, in case Outlast was killed during ``act``."""
+        await _signal(cluster, injection, signal.SIGCONT)
+
+
+def _logged_since(cluster: Cluster, injection: Injection, target: str, message: bytes) -> int:
+    ends, count = of_target(injection, "log_ends", target), 0
+    for name, path in _logs(cluster, target).items():
+        end = ends.get(name) if isinstance(ends, Mapping) else 0
+        count += _read_from(path, int(str(end or 0))).count(message)
+    return count
 
 
 async def _signal(cluster: Cluster, injection: Injection, number: signal.Signals) -> None:
@@ -208,4 +262,4 @@ def _read_from(path: Path, place: int) -> bytes:
         return file.read()
 
 
-FAULTS: Final[tuple[Fault, ...]] = (WalReceiverBlock(), StatementCancelInSyncWait())
+FAULTS: Final[tuple[Fault, ...]] = (WalReceiverBlock(), StatementCancelInSyncWait(), CommitReplyLost())

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from outlast.config.cluster import ClusterSpec, preferred_nodes
 from outlast.hosts.base import PublishedPort
-from outlast.plugins.postgres._endpoint import ENDPOINT
+from outlast.plugins.postgres._endpoint import endpoint_of
 from outlast.plugins.postgres.routes.connection import ROLES, view
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems.base import OutageModel, RouteView
@@ -21,9 +21,9 @@ class LibpqRoute:
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
         """Return how long the cluster's endpoint stays stale, if it has one."""
-        if (endpoint := ENDPOINT.of(spec)) is None:
+        if (endpoint := endpoint_of(spec)) is None:
             return None
-        return OutageModel(endpoint.stale_for, f"{endpoint.stale_for:g} s for the endpoint's stale name")
+        return OutageModel(endpoint.stale_s, f"{endpoint.stale_s:g} s for the endpoint's stale name")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route to each role. These routes exist for every PostgreSQL cluster."""

@@ -1,0 +1,50 @@
+"""Turns the program after ``--``, and its options, into the overrides of a drill."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Sequence
+
+from outlast.config.loader import drill_document
+from outlast.config.overrides import parse_override
+from outlast.errors import ConfigError
+from outlast.run.manual_drill import BY_HAND
+
+
+def with_program(
+    name: str, program: Sequence[str], setup: Sequence[str], overrides: Sequence[str]
+) -> list[str]:
+    """Add the overrides that make a drill run the user's program. Raises ConfigError if ``--set`` conflicts."""
+    if not program:
+        if setup:
+            raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
+        return list(overrides)
+    settings: dict[str, object] = {}
+    keeps_path = False
+    written = None if name == BY_HAND else drill_document(name).data.get("workload")
+    if not isinstance(written, dict) or not written.get("command"):
+        keeps_path = bool(shutil.which(program[0]))
+        replaced = written.get("pgbench") if isinstance(written, dict) else None
+        given = replaced if isinstance(replaced, dict) else {}
+        kept = {
+            key: given[key] for key in ("setup", "start_timeout", "stored_ids", "invariants") if key in given
+        }
+        settings["workload"] = {"command": kept}
+    settings["workload.command.argv"] = list(program)
+    if setup:
+        settings["workload.command.setup"] = [["sh", "-c", command] for command in setup]
+    for override in map(parse_override, overrides):
+        key = ".".join(override.path[:3])
+        if key in ("workload", "workload.command", *settings):
+            raise ConfigError(
+                "would replace the program after --, or its --setup",
+                key=f"--set {key}",
+                hint="set single parameters, as in --set workload.command.restart=true",
+            )
+        if key == "workload.command.env":
+            names = override.path[3:] or override.value
+            keeps_path &= isinstance(names, tuple | dict) and "PATH" not in names
+    first = [f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in settings.items()]
+    # With the user's PATH unchanged, "python" is the one that the shell would run.
+    return [*first, *overrides, *(["workload.command.env.PATH=$PATH"] if keeps_path else [])]

@@ -1,0 +1,126 @@
+"""The experiments and outcomes of an assessment of the user's program. No setting of the cluster is a fix for those."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.checkers._lab_differences import DIFFERENCES_CHECK
+from outlast.experiments.assess import _after_healing
+from outlast.experiments.assess.experiment import Experiment, experiment_of
+from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome, Sighting, outcome_of
+from outlast.experiments.assess.timeline import Document, timeline_of
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history._programs import HEADLINE
+from outlast.history.assessment import FindingKind
+from outlast.report._sentence import sentence
+from outlast.systems._program_failures import ProgramFailure
+
+_PAST_LIMIT_S: Final = 6.0
+_KINDS: Final = {
+    "lost_writes": FindingKind.LOST_WRITES,
+    "split_brain": FindingKind.TWO_WRITERS,
+    "outage": FindingKind.SLOW_RECOVERY,
+}
+"""By check. Any other check that is about the program shows a ``PROGRAM_ERROR``."""
+_OF_THE_EXPERIMENT: Final = ("experiment", "fault_effects", "as_planned")
+_OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
+
+
+def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experiment:
+    """Return a failure's experiment. Raises ConfigError or UnavailableError if a lab cannot run it."""
+    experiment = experiment_of(failure.mode, failure.spec, rto_s)
+    drill, limit_s = experiment.drill, experiment.outage_limit_s + failure.commit_wait_s
+    # A fault that is held extends the run by itself. Otherwise the duration must cover the limit.
+    is_held = drill.unaided and any(entry.fault for entry in drill.timeline)
+    duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s) + _PAST_LIMIT_S
+    # No loss is allowed by default. Stating that would leave a program that only reads without a verdict.
+    drill = replace(drill, checks={"outage_s": limit_s}, duration_s=duration_s)
+    return replace(experiment, drill=drill, outage_limit_s=limit_s, _program=failure)
+
+
+def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcome:
+    """Return what a run shows about the program."""
+    report = end.document
+    if "error" in report:
+        return outcome_of(end, experiment, seed, None)
+    checks = list(_deciding_checks(report, experiment))
+    if aborted := next((check for check in checks if check["name"] == "experiment"), None):
+        # Unless the machine was overloaded, a program that did not start would not start again.
+        summary = aborted["summary"]
+        first_line = summary.partition("\n")[0].removesuffix(". Its output ends with:")
+        return RunOutcome(seed=seed, gap=first_line, error=summary, is_refused=not end.disturbed)
+    usual = outcome_of(end, experiment, seed, None)
+    problems = [check for check in checks if check["verdict"] != "pass"]
+    is_spoiled = any(check["name"] in _OF_THE_EXPERIMENT for check in problems)
+    failed = [check for check in problems if check["verdict"] == "fail" and _kind(check)]
+    failed = [check for check in failed if not is_spoiled or _kind(check) in DATA_KINDS]
+    undecided = [check for check in problems if check not in failed]
+    found = _sightings(failed, report, usual.found)
+    open_kinds = set(FindingKind) if is_spoiled else {kind for kind in map(_kind, undecided) if kind}
+    if any(_kind(check) is FindingKind.SLOW_RECOVERY for check in failed):
+        open_kinds.add(FindingKind.SLOW_RECOVERY)  # it may be listed under another kind with the same cause
+    undecided.sort(key=lambda check: check["name"] not in _OF_THE_EXPERIMENT)
+    return replace(
+        usual,
+        found=found,
+        open_kinds=frozenset(open_kinds - found.keys()),
+        gap=undecided[0]["summary"].partition("\n")[0] if undecided else "",
+        has_other_failure=any(check["verdict"] == "fail" for check in undecided),
+    )
+
+
+def _deciding_checks(report: Document, experiment: Experiment) -> Iterable[Document]:
+    """A program that commits nothing cannot lose a commit's acknowledgement, so that fault need not take effect."""
+    assert experiment._program is not None
+    is_moot = experiment._program.commit_wait_s and (report.get("program") or {}).get("committed") == 0
+    for check in report["checks"]:
+        if check["name"] != DIFFERENCES_CHECK and not (is_moot and check["name"] == "fault_effects"):
+            yield _after_healing.rejudged(check, report, experiment)
+
+
+def _kind(check: Document) -> FindingKind | None:
+    if check["name"] in (*_OF_THE_EXPERIMENT, *_OF_THE_CLUSTER):
+        return None
+    return _KINDS.get(check["name"], FindingKind.PROGRAM_ERROR)
+
+
+def _sightings(
+    failed: Sequence[Document], report: Document, usual: Mapping[FindingKind, Sighting]
+) -> dict[FindingKind, Sighting]:
+    """Return the findings of the failed checks. Downtime that follows from another finding is not one more."""
+    errors = [check for check in failed if _kind(check) is FindingKind.PROGRAM_ERROR]
+    explained = {_cause(check).get("rule") for check in errors} - {None}
+    found = {}
+    for check in failed:
+        kind = _KINDS.get(check["name"])
+        if kind and not (kind is FindingKind.SLOW_RECOVERY and _cause(check).get("rule") in explained):
+            is_programs = _cause(check).get("rule", "") and _headline(check)
+            found[kind] = usual[kind] if kind in usual and not is_programs else _sighting([check], report)
+    if errors:
+        found[FindingKind.PROGRAM_ERROR] = _sighting(errors, report)
+    return found
+
+
+def _sighting(checks: Sequence[Document], report: Document) -> Sighting:
+    causes = [_cause(check) for check in checks]
+    return Sighting(
+        summary=_joined(_headline(check) or check["summary"] for check in checks),
+        cause=_joined(cause.get("sentence") for cause in causes),
+        rules=tuple(dict.fromkeys(cause["rule"] for cause in causes if cause.get("rule"))),
+        advice=" ".join(dict.fromkeys(cause["remedy"] for cause in causes if cause.get("remedy"))),
+        timeline=timeline_of(report, checks[0]),
+    )
+
+
+def _cause(check: Document) -> Document:
+    return check.get("cause") or {}
+
+
+def _headline(check: Document) -> str:
+    return str(check["evidence"][0]["details"].get(HEADLINE, "")) if check["evidence"] else ""
+
+
+def _joined(texts: Iterable[str | None]) -> str:
+    return " ".join(dict.fromkeys(sentence(text) for text in texts if text))

@@ -1,0 +1,124 @@
+"""The failures that ``outlast assess -- PROGRAM`` tests: those that a client notices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import DrillSpec
+from outlast.config.loader import stored_drill
+from outlast.errors import UnavailableError
+from outlast.history.assessment import UntestedItem
+from outlast.plugins.postgres._endpoint import ENDPOINT, endpoint_of
+from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, step
+from outlast.routes.base import services_of
+from outlast.routes.registry import DEFAULT_ROUTE, with_route
+from outlast.systems._program_failures import ProgramFailure
+from outlast.systems.assessment import FailureMode
+from outlast.systems.registry import system
+
+ALLOWANCE_S: Final = 30.0
+"""Without an RTO, a program may take this much longer than the cluster. A JVM caches an address for so long."""
+_DOWN_S: Final = 3
+_COMMIT_WAIT_S: Final = 20
+_ADDED_PROXY: Final = "haproxy"
+"""For a cluster without a proxy. Unlike a pooler, it changes nothing about a session."""
+_LOST_REPLY: Final = "A commit succeeds, but its acknowledgement is lost"
+
+
+class ProgramCatalog:
+    """The list for one program on one cluster.
+
+    Args:
+        template: A drill whose workload is the program.
+
+    Raises:
+        UnavailableError: The cluster cannot fail over.
+    """
+
+    def __init__(self, spec: ClusterSpec, template: DrillSpec) -> None:
+        own = {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
+        if "switchover" not in own:
+            raise UnavailableError(
+                "a program can be assessed only on a PostgreSQL cluster with a standby that may be promoted",
+                hint="omit the cluster to use the preset managed, or add nodes",
+            )
+        self._spec = spec
+        self._workload = template.workload
+        self._usual = own["switchover"]
+        self._endpoint = endpoint_of(spec)
+
+    def failures(self) -> Iterator[ProgramFailure]:
+        """Yield the failures. Those that most often last until the limit come first."""
+        yield self._failure(
+            "primary-power-off",
+            "The primary loses power, and its connections go silent",
+            step("host_power_off", "primary", "after_failover"),
+        )
+        yield self._read_only_primary()
+        move = str(self._usual.drill.timeline[0].action)
+        yield self._failure("switchover", "A planned switchover", _action(move))
+        yield self._failure(
+            "postgres-kill", "PostgreSQL crashes on the primary", step("process_kill", "primary", _DOWN_S)
+        )
+        if self._spec.sync != "off":
+            lost = step("commit_reply_lost", "primary", 0.1, wait_s=_COMMIT_WAIT_S)
+            failure = self._failure("lost-commit-ack", _LOST_REPLY, lost, is_brief=True)
+            yield replace(failure, commit_wait_s=_COMMIT_WAIT_S)
+        yield self._proxy_restart()
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Yield what the list does not show about this program."""
+        if self._spec.sync == "off":
+            yield UntestedItem(_LOST_REPLY, "Outlast can hold up a commit only with synchronous replication")
+        if not any("stored_ids" in load.params for load in self._workload.values()):
+            yield UntestedItem(
+                "Whether a retry stores a row twice",
+                "add --set 'workload.command.stored_ids=SELECT id FROM your_table'",
+            )
+
+    def _read_only_primary(self) -> ProgramFailure:
+        failure = self._failure(
+            "read-only-old-primary",
+            "After a failover, the old primary returns read-only",
+            _action("failover"),
+        )
+        if self._endpoint is None:
+            return failure
+        late = replace(self._endpoint, awaits_old_primary=True)
+        return replace(failure, spec=ENDPOINT.replace(self._spec, late))
+
+    def _proxy_restart(self) -> ProgramFailure:
+        route = self._usual.drill.route
+        route = _ADDED_PROXY if route in (None, DEFAULT_ROUTE) else route
+        try:
+            proxies = [service.name for service in services_of(with_route(self._spec, route), str(route))]
+        except UnavailableError:  # the assessment finds the same error, and lists the failure as not tested
+            proxies = []
+        kill = step("process_kill", ",".join(proxies) or str(route), _DOWN_S, process="server")
+        title = f"A proxy in front of the database ({route}) restarts"
+        return self._failure("proxy-restart", title, kill, is_brief=True, route=route)
+
+    def _failure(
+        self, name: str, title: str, entry: Step, *, is_brief: bool = False, route: str | None = None
+    ) -> ProgramFailure:
+        document: dict[str, JsonValue] = {
+            "name": name,
+            "title": title,
+            "route": route or self._usual.drill.route,
+            "timeline": [entry],
+            "duration": START_S + _DOWN_S + WATCH_S,
+            "recovery": self._usual.drill.recovery_s,
+        }
+        drill = replace(stored_drill(document, f"failure {name}"), workload=self._workload, until="recovered")
+        assumes = self._endpoint.description if self._endpoint else self._usual.assumes
+        mode = FailureMode(drill=drill, extra_outage_s=ALLOWANCE_S, is_brief=is_brief, assumes=assumes)
+        return ProgramFailure(mode, self._spec)
+
+
+def _action(name: str) -> Step:
+    return {"at": START_S, "action": name, "on": "primary"}
