@@ -38,6 +38,7 @@ nav:
       - guides/versions.md
       - guides/import-and-export.md
   - Your application:
+      - guides/assess-your-application.md
       - guides/test-your-application.md
       - guides/pytest.md
       - guides/driver-settings.md

@@ -25,6 +25,7 @@ CHECKOUT: Final = Path(outlast.__file__).parents[2]
 BENCHES: Final = (
     "application",
     "assess",
+    "assess-program",
     "bringup",
     "campaign",
     "check",
@@ -62,9 +63,9 @@ BENCHES: Final = (
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Benchmark Outlast, and compare it with a similar tool if one exists.
 
-    NAME: assess, bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
-    kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report,
-    review, search, simulation, soak or tls.
+    NAME: application, assess, assess-program, bringup, campaign, check, commands, dask-workers, destroy, drill,
+    failover, faults, healthcare, idle, kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog,
+    raftlog-shards, recorder, report, review, search, simulation, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

@@ -20,6 +20,7 @@ from outlast.experiments.campaigns._forked_runs import ForkedProcess, ForkServer
 from outlast.experiments.campaigns.executor import LAB_BYTES, Executor
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.faults._traits import CPU_BOUND
+from outlast.history._connections import CONNECTIONS_FILE
 from outlast.history.live import Live, read_live
 from outlast.systems.registry import system
 
@@ -229,7 +230,10 @@ async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Calla
 
 
 def _phase(folder: Path) -> LabPhase:
-    return phase_of(_live(folder))
+    live = _live(folder)
+    if live and live.phase == "settling" and any(folder.glob(f"*/{CONNECTIONS_FILE}")):
+        return LabPhase.WATCHING  # a program is running, and its steady state is being observed
+    return phase_of(live)
 
 
 def _live(folder: Path) -> Live | None:

@@ -34,7 +34,7 @@ def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experime
     drill, limit_s = experiment.drill, experiment.outage_limit_s + failure.commit_wait_s
     # A fault that is held extends the run by itself. Otherwise the duration must cover the limit.
     is_held = drill.unaided and any(entry.fault for entry in drill.timeline)
-    duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s) + _PAST_LIMIT_S
+    duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s + _PAST_LIMIT_S)
     # No loss is allowed by default. Stating that would leave a program that only reads without a verdict.
     drill = replace(drill, checks={"outage_s": limit_s}, duration_s=duration_s)
     return replace(experiment, drill=drill, outage_limit_s=limit_s, _program=failure)

@@ -500,7 +500,7 @@ class Assessor:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
         self._files.write(trial)
-        if isinstance(labs, LocalLabs) and experiment._is_cpu_bound:
+        if isinstance(labs, LocalLabs) and experiment._is_cpu_bound and not experiment._program:
             labs.protect(trial.file)
         self._report(f"running{' again' if trial.outcomes else ''}: {label}")
         try:

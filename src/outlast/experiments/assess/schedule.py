@@ -69,7 +69,9 @@ def next_trial(
     trial = next(
         (trial for trial in trials if (trial._took_s or estimates.of(trial.experiment)) <= left_s), None
     )
-    return _for_throughput(trial, cases, estimates, left_s) if trial and places > 1 else trial
+    if trial is None or places == 1 or trial.experiment._program:  # a program's runs share no lab
+        return trial
+    return _for_throughput(trial, cases, estimates, left_s)
 
 
 def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
