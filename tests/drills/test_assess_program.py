@@ -35,6 +35,7 @@ def assess(folder, monkeypatch, key: str, *arguments: str):
         *("--setup", f"psql -c 'CREATE TABLE orders (id int {key})' && echo once >> prepared"),
         *("--set=workload.command.stored_ids=SELECT id FROM orders", "--set=workload.command.learn=5s"),
         *("--", sys.executable, "app.py", *arguments),
+        user="ordinary",
         timeout_s=500,
     )
     assert [path.name for path in folder.iterdir()] == ["app.py"]

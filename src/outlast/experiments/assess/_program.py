@@ -24,6 +24,8 @@ _KINDS: Final = {
     "outage": FindingKind.SLOW_RECOVERY,
 }
 """By check. Any other check that is about the program shows a ``PROGRAM_ERROR``."""
+_PROGRAM_RULES: Final = "program-"
+"""How the names of the causes that lie in a program begin."""
 _OF_THE_EXPERIMENT: Final = ("experiment", "fault_effects", "as_planned")
 _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
@@ -96,11 +98,27 @@ def _sightings(
     for check in failed:
         kind = _KINDS.get(check["name"])
         if kind and not (kind is FindingKind.SLOW_RECOVERY and _cause(check).get("rule") in explained):
-            is_programs = _cause(check).get("rule", "") and _headline(check)
-            found[kind] = usual[kind] if kind in usual and not is_programs else _sighting([check], report)
+            is_programs = (_cause(check).get("rule") or "").startswith(_PROGRAM_RULES)
+            own = _sighting([check], report)
+            found[kind] = own if is_programs else _of_cluster(usual.get(kind, own), check, report)
     if errors:
         found[FindingKind.PROGRAM_ERROR] = _sighting(errors, report)
     return found
+
+
+def _of_cluster(sighting: Sighting, check: Document, report: Document) -> Sighting:
+    """Return a finding whose cause was not found in the program, without advice on the cluster's settings."""
+    down_s = report.get("connect_outage_s") or 0.0
+    if _kind(check) is FindingKind.SLOW_RECOVERY and down_s > check["limit"]:
+        return replace(
+            sighting,
+            cause=f"The cluster itself let no new connection commit for {down_s:.1f} s, so no program could do better.",
+            rules=("cluster-too-slow",),
+            advice="Raise --rto, or use a cluster that fails over sooner.",
+        )
+    return replace(
+        sighting, advice="No cause was found in your program. The run's own report has the evidence."
+    )
 
 
 def _sighting(checks: Sequence[Document], report: Document) -> Sighting:

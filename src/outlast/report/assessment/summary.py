@@ -59,7 +59,7 @@ def _result(assessment: Assessment) -> str:
         if assessment.program:
             tested = listed_failures(assessment)
             failed = sum(bool(failure.fails_with) for failure in tested)
-            return f"{subject} did not survive {failed} of {count(len(tested), 'tested failure')}.{also}"
+            return f"{subject} missed your objectives in {failed} of {count(len(tested), 'tested failure')}.{also}"
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
         if _fix_passed_selection(assessment):
