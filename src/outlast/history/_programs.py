@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from outlast.history._steady_state import SteadyState
+
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"
 UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
@@ -21,6 +23,12 @@ PROGRAM_CAUSES: Final = (
     "program-exited",
     "program-sql-check",
     "program-skips-standby",
+    "program-waits-for-dead-host",
+    "program-stays-on-read-only",
+    "program-never-reconnected",
+    "program-lost-listen",
+    "program-lost-lock",
+    "program-retried-commit",
 )
 """Causes that lie in the user's program. The program's checks set them, and the servers' logs cannot refine them."""
 
@@ -75,6 +83,7 @@ class ProgramRecord:
         writable_ns: The times of the connection probe's commits that survived.
         connection: What Outlast added to its connection settings.
         last_lines: The end of its output.
+        steady_state: None on an attached cluster, and in runs of earlier releases.
     """
 
     workload: str
@@ -92,3 +101,4 @@ class ProgramRecord:
     invariants: tuple[Invariant, ...] = ()
     connection: str = ""
     last_lines: tuple[str, ...] = ()
+    steady_state: SteadyState | None = None

@@ -120,6 +120,7 @@ class _DrillDriver(RunDriver):
         self._nemesis = self._nemesis_for(manual, injector)
         self._recovery: RecoveryWatch | None = None
         self._end_ns = 0
+        self._is_complete = False
 
     @property
     def records(self) -> Sequence[FaultRecord]:
@@ -150,6 +151,7 @@ class _DrillDriver(RunDriver):
         async with self._sampled():
             await self._timeline()
         await self._resumed()
+        self._is_complete = True
 
     async def _resumed(self) -> None:
         subject = self._subject
@@ -180,7 +182,11 @@ class _DrillDriver(RunDriver):
         await self._subject.feature_watch.observe_between(self._subject.cluster, self.records)
 
     async def stop_load(self) -> None:
-        await self._subject.load.stop()
+        try:
+            if self._is_complete:
+                await self._subject.load._drain()
+        finally:
+            await self._subject.load.stop()
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More]:
         self._subject.fault_late_s = self._nemesis.late_s

@@ -156,6 +156,15 @@ class Load:
             acks["new connections"] = since_ns
         return acks
 
+    def _slack_ns(self, wanted_ns: int) -> int:
+        """Return for how long a user's program may pause by itself before it works again after this time."""
+        return max((program.slack_ns(wanted_ns) for program in self._programs.values()), default=0)
+
+    async def _drain(self) -> None:
+        """Let a user's program finish the work that it has accepted."""
+        for program in self._programs.values():
+            await program.drain()
+
     @property
     def probes(self) -> tuple[int, ...]:
         """The process numbers of the pinned clients. They are Outlast's probes, not part of the application."""

@@ -39,6 +39,12 @@ class ProgramRun(Protocol):
     def last_ack_ns(self) -> int:
         """Return when the program last did successful work."""
 
+    def slack_ns(self, wanted_ns: int) -> int:
+        """Return for how long it may pause by itself before it works again after this time."""
+
+    async def drain(self) -> None:
+        """Let it finish the work that it has accepted. This is not called if the run was cut short."""
+
     async def stop(self) -> None:
         """Called after the worker has stopped, even if ``start`` failed."""
 

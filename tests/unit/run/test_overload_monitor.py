@@ -71,6 +71,9 @@ class Acks:
         self.looks = list(looks)
         self.asked = 0
 
+    def _slack_ns(self, wanted_ns: int) -> int:
+        return 0
+
     def last_acks(self) -> dict[str, int]:
         """Return those of the next look; the last stays."""
         self.asked += 1

@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
 
+from outlast.checkers._programs.diagnosis import described_part, described_waits, downtime_cause
 from outlast.checkers._programs.losses import listed, with_headline
 from outlast.checkers._programs.requests import record_of
+from outlast.checkers._programs.steady_state import MARGIN_NS, late_parts, rhythm_of, stuck_connections
 from outlast.checkers.availability.command import ENDED
 from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Finding, Verdict, worst
+from outlast.checkers.base import Evidence, Finding, Verdict, worst
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
 from outlast.history._programs import ProgramRecord, commit_function
+from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
 from outlast.history.history import JSON, History
-from outlast.history.op import I64, NONE, Mask, Outcome
+from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.history.wording import rounded_seconds, seconds_beside
 from outlast.units import NS_PER_S
 
@@ -37,22 +40,25 @@ _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
 _SAME_TIME_S: Final = 1.0
 _STEADY_COMMITS: Final = 4
 _STEADY_NS: Final = 10 * NS_PER_S
-_ADVICE: Final = (
-    "Reconnect after a connection error, and set connect_timeout, tcp_user_timeout and TCP keepalives, so that the "
-    "program does not wait for a server that is gone."
-)
 
 
 class _Gap(NamedTuple):
+    """what: the part of the program that was down, or "" for all of it."""
+
     finding: Finding
     start_ns: int
     end_ns: int
     ended: bool
+    what: str = ""
+
+    @property
+    def length_ns(self) -> int:
+        return self.end_ns - self.start_ns
 
 
 @dataclass(frozen=True, slots=True)
 class ProgramOutage(Outage):
-    """The longest time without a surviving commit, or without an operation that the program reported as successful."""
+    """The longest time for which the program, or a part of its steady state, did not work."""
 
     def _of_workload(self, history: History) -> Finding:
         record, function = record_of(history, self.workload), commit_function(self.workload)
@@ -61,37 +67,104 @@ class ProgramOutage(Outage):
         if not history.programs or not (reported | committed).any():
             return Outage._of_workload(self, history)
         work_ns = np.sort(ops.complete_ns[reported | committed])
-        if reason := _untested(history, record, work_ns):
+        usual_ns = _pause_before_faults_ns(history, record, work_ns)
+        if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
         history = _while_running(history, work_ns)
-        gaps = [self._gap(history, self.workload, reported)] if reported.any() else []
-        tables: list[str] = []
-        # If a program mostly reads, its commits are a poor measure of its downtime.
-        if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
-            overall = self._gap(history, function, durable_acks_of(history, function))
-            stalled = dict(self._stalled_tables(history, record, overall))
-            if record.reports_in_batches:
-                gaps = []
-            gaps += [overall, *stalled.values()]
-            tables = list(stalled)
-        verdict = worst(candidate.finding.verdict for candidate in gaps)
-        gap = max(
-            gaps,
-            key=lambda candidate: (
-                candidate.finding.verdict is verdict,
-                candidate.end_ns - candidate.start_ns,
-            ),
-        )
         # Each fault can explain two long pauses. Any other is the program's own, for example between bursts.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
-        pause_s = max(_pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults)) / NS_PER_S
-        is_own_pause = gap.ended and pause_s > max(_SAME_TIME_S, 0.9 * (gap.end_ns - gap.start_ns) / NS_PER_S)
-        finding = gap.finding if is_own_pause else self._described(history, record, gap, tables)
-        over_s = (gap.end_ns - gap.start_ns) / NS_PER_S - (self.limit or 0)
-        if verdict is Verdict.FAIL and gap.ended and pause_s > max(over_s, _SAME_TIME_S):
+        pause_ns = max(usual_ns, _pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults))
+        busy = _without_last_pause(history, work_ns, pause_ns)
+        gaps = [self._gap(busy, self.workload, reported)] if reported.any() else []
+        # If a program mostly reads, its commits are a poor measure of its downtime.
+        if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
+            overall = self._gap(busy, function, durable_acks_of(history, function))
+            gaps = [overall] if record.reports_in_batches else [*gaps, overall]
+        gap = _worst(gaps)
+        finding = self._of_whole_program(history, record, gap, usual_ns, pause_ns)
+        if not (gap.ended and history.faults):
+            return finding
+        resumed_ns = _resumed_ns(history, gaps[-1], work_ns, pause_ns)
+        of_parts = self._of_parts(history, record, gap, resumed_ns)
+        return finding if of_parts is None else _worst([gap._replace(finding=finding), of_parts]).finding
+
+    def _of_whole_program(
+        self, history: History, record: ProgramRecord, gap: _Gap, usual_ns: int, pause_ns: int
+    ) -> Finding:
+        """Return a gap's finding, with an allowance for the program's pauses: those before the fault, and any."""
+        back_ns, pause_s = _cluster_back_ns(history, record, gap), pause_ns / NS_PER_S
+        is_first_attempt = back_ns is not None and gap.end_ns - back_ns < 1.2 * usual_ns
+        if gap.ended and back_ns is not None and is_first_attempt and usual_ns > MARGIN_NS:
+            down = self._with_period(history, gap, gap.start_ns, back_ns, ended=True)
+            note = f"your program pauses for up to {rounded_seconds(usual_ns / NS_PER_S)}, and worked when next due"
+            return replace(down.finding, summary=f"{down.finding.summary}; {note}")
+        is_own_pause = gap.ended and pause_s > max(_SAME_TIME_S, 0.9 * gap.length_ns / NS_PER_S)
+        finding = gap.finding
+        if not is_own_pause and back_ns is not None and history.faults:
+            waits = [wait for wait in stuck_connections(history, record) if self._is_too_long(history, wait)]
+            parts = [late.part for late in late_parts(history, record, back_ns) if late.part.count]
+            cause = downtime_cause(history, record, parts, waits, back_ns=back_ns, ended=gap.ended)
+            finding = self._described(history, gap, back_ns, cause)
+        over_s = gap.length_ns / NS_PER_S - (self.limit or 0)
+        if finding.verdict is Verdict.FAIL and gap.ended and pause_s > max(over_s, _SAME_TIME_S):
             summary = f"{finding.summary}; that may include its usual pause of {rounded_seconds(pause_s)}"
             return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
         return finding
+
+    def _of_parts(
+        self, history: History, record: ProgramRecord, overall: _Gap, resumed_ns: int
+    ) -> _Gap | None:
+        """Return the worst gap among the parts that were still down when the rest had resumed, or None."""
+        late: list[tuple[ProgramPart | SocketWait, _Gap]] = []
+        for found in late_parts(history, record, resumed_ns):
+            gap = self._with_period(history, overall, found.start_ns, found.end_ns, ended=found.ended)
+            if gap.finding.verdict is Verdict.FAIL and found.certain_ns <= (self.limit or 0) * NS_PER_S:
+                gap = gap._replace(finding=replace(gap.finding, verdict=Verdict.UNKNOWN))
+            if found.rhythm.is_certain or gap.finding.verdict is not Verdict.PASS:
+                late.append((found.part, gap))
+        for wait in stuck_connections(history, record):
+            end_ns = min(wait.until_ns, history.end_ns)
+            if end_ns > max(resumed_ns, wait.since_ns) + MARGIN_NS:
+                ended = end_ns < history.end_ns - NS_PER_S
+                late.append((wait, self._with_period(history, overall, wait.since_ns, end_ns, ended=ended)))
+        if not late:
+            return None
+        gap = _worst([gap for _, gap in late])
+        alike = [what for what, other in late if other.finding.verdict is gap.finding.verdict]
+        parts = [what for what in alike if isinstance(what, ProgramPart)]
+        waits = [what for what in alike if isinstance(what, SocketWait)]
+        gap = gap._replace(
+            what=described_waits(record, waits) if waits else listed([*map(described_part, parts)])
+        )
+        back_ns = min(resumed_ns, _cluster_back_ns(history, record, overall) or resumed_ns)
+        cause = downtime_cause(history, record, parts, waits, back_ns=back_ns, ended=gap.ended)
+        finding = self._described(history, gap, back_ns, cause)
+        if finding.verdict is Verdict.UNKNOWN:
+            hint = (
+                "that is too little evidence for a verdict; set a longer duration or workload.command.learn"
+            )
+            finding = replace(finding, summary=f"{finding.summary}; {hint}")
+        return gap._replace(finding=finding)
+
+    def _is_too_long(self, history: History, wait: SocketWait) -> bool:
+        """Return whether a wait took up most of the limit."""
+        return 2 * (min(wait.until_ns, history.end_ns) - wait.since_ns) > (self.limit or 0) * NS_PER_S
+
+    def _with_period(self, history: History, gap: _Gap, start_ns: int, end_ns: int, *, ended: bool) -> _Gap:
+        """Return a gap for another period, with its verdict. The phases of the failover do not add up to it."""
+        seconds = (end_ns - start_ns) / NS_PER_S
+        from_s, until_s = (round(seconds_in(history, at_ns), 6) for at_ns in (start_ns, end_ns))
+        details = {**gap.finding.evidence[0].details, "from_s": from_s, "until_s": until_s, "ended": ended}
+        details |= dict.fromkeys(("detect_s", "promote_s", "route_s"))
+        is_too_long = self.limit is not None and seconds > self.limit
+        finding = replace(
+            gap.finding,
+            verdict=Verdict.FAIL if is_too_long else Verdict.PASS if ended else Verdict.UNKNOWN,
+            summary=f"{seconds_beside(seconds, self.limit)} of downtime",
+            value=round(seconds, 6),
+            evidence=(Evidence(f"down from {from_s:.1f} s to {until_s:.1f} s", (), details),),
+        )
+        return _Gap(finding, start_ns, end_ns, ended)
 
     def _gap(self, history: History, function: str, served: Mask) -> _Gap:
         """Return the longest gap between the ``served`` operations, ignoring the function's other acks."""
@@ -106,33 +179,14 @@ class ProgramOutage(Outage):
         )
         return _Gap(finding, start_ns, end_ns, bool(details["ended"]))
 
-    def _stalled_tables(
-        self, history: History, record: ProgramRecord, overall: _Gap
-    ) -> Iterator[tuple[str, _Gap]]:
-        """Yield the tables that were written steadily until the outage, and stayed idle long after it.
+    def _described(self, history: History, gap: _Gap, back_ns: int, cause: Cause) -> Finding:
+        """Return a gap's finding, extended with how the program's recovery compares with the cluster's.
 
-        Otherwise a worker's heartbeats would hide a web server that never reconnects.
+        Args:
+            cause: The finding gets this if the program is to blame.
         """
-        ops, function = history.ops, commit_function(self.workload)
-        durable = durable_acks_of(history, function)
-        for table in sorted({name for names in record.tables for name in names}):
-            served = durable & np.isin(
-                ops.key, [key for key, names in enumerate(record.tables) if table in names]
-            )
-            if overall.ended and _is_steady(history, times := ops.complete_ns[served]):
-                gap = self._gap(history, function, served)
-                margin_ns = max(_IDLE_NS, 5 * _pause_ns(np.sort(times)))
-                is_of_fault = any(abs(gap.start_ns - fault.started_ns) < _IDLE_NS for fault in history.faults)
-                is_longer = gap.end_ns - gap.start_ns > overall.end_ns - overall.start_ns + margin_ns
-                if is_longer and (is_of_fault or abs(gap.start_ns - overall.start_ns) < _IDLE_NS):
-                    yield table, gap
-
-    def _described(self, history: History, record: ProgramRecord, gap: _Gap, tables: list[str]) -> Finding:
-        """Return a gap's finding, extended with how the program's recovery compares with the cluster's."""
-        finding, back_ns = gap.finding, _cluster_back_ns(history, record, gap)
-        if back_ns is None or not history.faults:
-            return finding
-        who = f"your program's writes to {listed(tables)}" if tables else "your program"
+        finding = gap.finding
+        who = f"part of your program ({gap.what})" if gap.what else "your program"
         late_s = max(0, gap.end_ns - back_ns) / NS_PER_S
         if not gap.ended:
             recovery = (
@@ -163,13 +217,40 @@ class ProgramOutage(Outage):
         )
         if finding.verdict is not Verdict.FAIL or not is_own_fault:
             return finding
-        sentence = (
-            f"New connections could commit from {seconds_in(history, back_ns):.1f} s on, so the rest of the delay "
-            "was in your program."
-        )
-        finding = replace(finding, cause=Cause("program-slow-to-recover", sentence, remedy=_ADVICE))
         over = f", so its downtime of {lasted} is over the limit of {self.limit:g} s" * gap.ended
-        return with_headline(finding, f"Y{recovery[1:]}{over}.")
+        return with_headline(replace(finding, cause=cause), f"{recovery[0].upper()}{recovery[1:]}{over}.")
+
+
+def _worst(gaps: Sequence[_Gap]) -> _Gap:
+    """Return the longest of the gaps with the worst verdict."""
+    verdict = worst(gap.finding.verdict for gap in gaps)
+    return max(gaps, key=lambda gap: (gap.finding.verdict is verdict, gap.length_ns))
+
+
+def _resumed_ns(history: History, gap: _Gap, work_ns: I64, pause_ns: int) -> int:
+    """Return when a program first worked again. If the faults caused no outage, its longest gap may be anywhere."""
+    if gap.length_ns > max(NS_PER_S, 1.5 * pause_ns):
+        return gap.end_ns
+    fault_ns = max(fault.at_ns for fault in history.faults)
+    return int(work_ns[work_ns > fault_ns].min(initial=history.end_ns))
+
+
+def _pause_before_faults_ns(history: History, record: ProgramRecord, work_ns: I64) -> int:
+    """Return the longest pause in the program's steady state, or 0 if it had none or that was not recorded."""
+    if record.steady_state is None or not history.faults:
+        return 0
+    fault_ns = min(fault.started_ns for fault in history.faults)
+    work = ProgramPart(PartKind.WRITES, "", tuple(work_ns[work_ns < fault_ns].tolist()))
+    rhythm = rhythm_of(work, record.steady_state.since_ns, fault_ns)
+    return rhythm.pause_ns if rhythm else 0
+
+
+def _without_last_pause(history: History, work_ns: I64, pause_ns: int) -> History:
+    """End the history at the last operation, if the run ended in one of the program's pauses after it had recovered."""
+    last_ns = int(work_ns[-1])
+    settled_ns = max((fault.end_ns or fault.at_ns for fault in history.faults), default=NEVER)
+    is_pause = pause_ns > NS_PER_S and settled_ns < last_ns < history.end_ns < last_ns + 1.5 * pause_ns
+    return replace(history, end_ns=last_ns) if is_pause else history
 
 
 def _pause_ns(times_ns: I64) -> int:
@@ -199,7 +280,7 @@ def _exit_ns(history: History) -> int | None:
     return int(ops.complete_ns[first])
 
 
-def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
+def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: int) -> str:
     """Return why the program was not running and busy when the faults were injected, or ""."""
     if not history.faults:
         return ""
@@ -215,7 +296,10 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64) -> str:
             "work, or set workload.command.restart=true"
         )
     if idle_ns > max(
-        min(_IDLE_NS, fault_ns - history.start_ns - NS_PER_S // 2), NS_PER_S, 3 * _pause_ns(work_ns)
+        min(_IDLE_NS, fault_ns - history.start_ns - NS_PER_S // 2),
+        NS_PER_S,
+        3 * _pause_ns(work_ns),
+        2 * usual_ns,
     ):
         return (
             f"your program had committed nothing for {rounded_seconds(idle_ns / NS_PER_S)} when the first fault was "

@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 
 import numpy as np
 
+from outlast.checkers._programs.diagnosis import cause_in_program, released_lock
 from outlast.checkers._programs.requests import record_of
 from outlast.checkers.base import Evidence, Finding, Verdict, worst
 from outlast.checkers.causes.cause import Cause
@@ -25,6 +26,12 @@ _SKIPS_STANDBY: Final = Cause(
     "program-skips-standby",
     "The cluster had a synchronous standby, but your program's commits did not wait for it.",
     remedy="Look for synchronous_commit in the program and its connection options, and leave it on for these tables.",
+)
+_FAILED_QUERY: Final = Cause(
+    "program-sql-check",
+    "The data that remained after the run does not pass the drill's own queries.",
+    remedy="Run the drill with --keep, and inspect the data with `outlast psql`. A retry after a commit whose "
+    "reply was lost stores a row twice, unless a unique key prevents it.",
 )
 
 
@@ -207,7 +214,8 @@ class SqlChecks:
 
         The verdict is ``unknown`` if a query could not be run and none failed its check.
         """
-        results = list(self._results(record_of(history, self.workload)))
+        record = record_of(history, self.workload)
+        results = list(self._results(record))
         if not results:
             return no_final_read(self.name)
         verdict = worst(verdict for verdict, _ in results)
@@ -217,12 +225,10 @@ class SqlChecks:
         finding = Finding(self.name, verdict, summary)
         if verdict is not Verdict.FAIL:
             return finding
-        cause = Cause(
-            "program-sql-check",
-            "The data that remained after the run does not pass the drill's own queries.",
-            remedy="Run the drill with --keep, and inspect the data with `outlast psql`. A retry after a commit whose "
-            "reply was lost stores a row twice, unless a unique key prevents it.",
-        )
+        cause = released_lock(history, record) or _FAILED_QUERY
+        if cause is _FAILED_QUERY and record.ids and record.ids.duplicated and history.faults:
+            sentence = "An ID is stored twice. That happens if a commit is retried after its reply was lost."
+            cause = cause_in_program(record, "program-retried-commit", sentence)
         return with_headline(replace(finding, cause=cause), f"{summary[0].upper()}{summary[1:]}.")
 
     def _results(self, record: ProgramRecord) -> Iterator[tuple[Verdict, str]]:

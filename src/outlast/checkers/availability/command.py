@@ -7,15 +7,17 @@ from typing import ClassVar, Final
 
 import numpy as np
 
+from outlast.checkers._programs.advice import EXITED, advice
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.durability.writes import seconds_in
 from outlast.checkers.values import any_of
 from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast.history.op import I64, Outcome
 from outlast.history.wording import plural
 
 ENDED: Final = "command-ended"
+_STARTED: Final = "command-started"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,26 +41,44 @@ class CommandEnded:
         told = any_of(ops, (self.workload,))
         ok = int((told & ops.outcome_is(Outcome.OK)).sum())
         bad = [index for index in ends.tolist() if ops.outcome[index] != int(Outcome.OK)]
-        summary = f"the program failed: {ops.error_text(bad[0])}" if bad else "the program exited normally"
+        summary = f"the program failed: {ops.error_text(bad[0])}" if bad else _how_it_ended(history, ends)
         if told.any():
             summary += f"; it reported {plural(ok, 'successful operation')}"
-            summary += f" and {plural(int(told.sum()) - ok, 'failure')}"
+        if failed := int(told.sum()) - ok:  # it need not report its failures, so their absence proves nothing
+            summary += f" and {plural(failed, 'failure')}"
         if not bad:
             return Finding(self.name, Verdict.PASS, summary, value=0, limit=0)
         at_ns = int(ops.complete_ns[bad[0]])
         if at_ns >= history.end_ns:
             sentence, remedy = (
                 "The program did not stop cleanly at the end of the run.",
-                "Exit within 5 s of SIGTERM.",
+                "Exit with code 0 after SIGTERM. If that takes over 30 s, set workload.command.stop_timeout.",
             )
         else:
             sentence = f"The program exited at {seconds_in(history, at_ns):.1f} s."
-            remedy = "Handle the error. If a supervisor restarts it in production, set workload.command.restart=true."
+            states = [record.steady_state for record in history.programs if record.steady_state]
+            remedy = advice(EXITED, [driver for state in states for driver in state.drivers])
         return Finding(
             self.name,
             Verdict.FAIL,
             summary,
             value=len(bad),
             limit=0,
-            cause=Cause("program-exited", sentence, remedy=remedy),
+            cause=Cause(EXITED, sentence, remedy=remedy),
         )
+
+
+def _how_it_ended(history: History, ends: I64) -> str:
+    """Describe a program none of whose processes failed. What those processes started is not observed here."""
+    ops = history.ops
+    early = int((ops.complete_ns[ends] < history.end_ns).sum())
+    if early == len(ends):
+        summary = "the program finished with exit code 0"
+    elif early:
+        summary = (
+            f"{early} of its {len(ends)} processes finished with exit code 0, and Outlast stopped the rest"
+        )
+    else:
+        summary = "the program ran until Outlast stopped it"
+    restarts = int(any_of(ops, (_STARTED,)).sum()) - len(ends)
+    return f"{summary}, after {plural(restarts, 'restart')}" if restarts > 0 else summary

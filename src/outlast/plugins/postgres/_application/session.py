@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import re
 import shutil
 import signal
@@ -17,15 +18,17 @@ from urllib.parse import quote
 import numpy as np
 
 from outlast._secrets import redacted_log
+from outlast.checkers.causes.symptoms import first_fault_ns
 from outlast.clock import now_ns
 from outlast.clusters.health import wait_until_whole
-from outlast.history._programs import OUTPUT_FILE, ProgramRecord
+from outlast.history._programs import OUTPUT_FILE, IdComparison, ProgramRecord
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.wording import joined
 from outlast.hosts.base import Program
 from outlast.plugins.postgres._application import environment, private_directory, sql_checks, worker
+from outlast.plugins.postgres._application.activity import ActivityWatch
 from outlast.plugins.postgres._application.primary_name import PrimaryName
 from outlast.plugins.postgres._application.recorded import attempts, with_commits
 from outlast.plugins.postgres._application.settings import ProgramSettings
@@ -50,9 +53,9 @@ _CATCH_UP_S: Final = 120.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
-_STEADY_INTERVALS: Final = 3
-_STEADY_NS: Final = 5 * NS_PER_S
-"""A table that is written in so many intervals this soon after the start is waited for after a fault."""
+_LEARN_S: Final = 5.0
+_LEARN_MAX_S: Final = 50.0
+"""Long enough to see a job three times that runs every 15 s."""
 
 
 class ProgramSession:
@@ -65,7 +68,6 @@ class ProgramSession:
         self._config = config
         self._settings = settings
         self._log = self._host.folder / f"log/{config.name}.log"
-        self._started_ns = 0
         self._secrets = [
             form for secret in known_secrets(self._cluster) for form in (secret, quote(secret, safe=""))
         ]
@@ -73,6 +75,10 @@ class ProgramSession:
         is_lab = not isinstance(self._cluster, ConfinesLoad)
         self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
         self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
+        samples = self._host.folder / f"{config.name}{worker.SAMPLES_SUFFIX}"
+        self._activity = ActivityWatch(self._cluster, samples, self._watch) if self._watch else None
+        self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
+        self._is_drained = True
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
         application = worker.Application(
@@ -101,6 +107,7 @@ class ProgramSession:
         """Run the set-up commands, and begin to watch the servers."""
         self._log.unlink(missing_ok=True)
         shutil.rmtree(self._host.folder / private_directory.STORE, ignore_errors=True)
+        self._drain_file.unlink(missing_ok=True)
         primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
         if self._watch:
             self._name.follow(primary)
@@ -109,6 +116,8 @@ class ProgramSession:
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
         if self._watch:
             await self._watch.start()
+        if self._activity:
+            self._activity.start()
 
     async def _set_up(self) -> None:
         path = self._host.folder / f"{self._config.name}.json"
@@ -135,7 +144,6 @@ class ProgramSession:
             ops = self._recent_ops()
             moments = {at_ns for times in self._work_ns() for at_ns in times[:2]}
             ends = np.flatnonzero(ops.f_is(ENDED)).tolist()
-            failure = next(filter(None, map(ops.error_text, ends)), None)
             has_ended = len(ends) > len(self._settings.processes)
             is_connected = watch is None or watch.sampler.has_seen_session
             if (
@@ -143,13 +151,12 @@ class ProgramSession:
                 or self._reported_ns(ops)
                 or (first_fault_s is None and (is_connected or ends))
             ):
-                self._started_ns = now_ns()
-                if first_fault_s is not None and moments:  # long enough to show which tables it keeps writing
-                    await asyncio.sleep(max(0, _STEADY_NS / NS_PER_S - first_fault_s))
+                await self._learn(first_fault_s)
+                if first_fault_s is not None and (failure := _first_failure(self._recent_ops())):
+                    raise self._exited_early(failure)
                 return
-            if failure or has_ended:
-                how = f" ({failure.partition(': ')[0]})" if failure else ""
-                raise self._not_started(f"your program exited before any fault was injected{how}")
+            if (failure := _first_failure(ops)) or has_ended:
+                raise self._exited_early(failure)
             if now_ns() > deadline:
                 what = (
                     "stopped after its first commit, and made no other"
@@ -163,21 +170,52 @@ class ProgramSession:
                 )
             await asyncio.sleep(_POLL_S)
 
+    async def _learn(self, first_fault_s: float | None) -> None:
+        """Observe the working program until its steady state will be known at the first fault."""
+        activity, stated_s = self._activity, self._settings.learn
+        if activity is None:
+            return
+        activity.since_ns = (
+            now_ns() - NS_PER_S
+        )  # the commit that showed it to be working belongs to that state
+        is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
+        lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
+        await asyncio.sleep((stated_s or _LEARN_S * is_planned) - lead_s)
+        deadline = activity.since_ns + _LEARN_MAX_S * NS_PER_S
+        while is_planned and now_ns() < deadline and not (ops := self._recent_ops()).f_is(ENDED).any():
+            if not activity.has_rare_writes(needs_writes=not self._reported_ns(ops)):
+                break
+            await asyncio.sleep(5 * _POLL_S)
+        activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
+
     def last_ack_ns(self) -> int:
         """Return when all parts of the program were last seen working. One that has exited is not waited for."""
-        ops, tables = self._recent_ops(), self._work_ns()
+        ops = self._recent_ops()
         if ops.f_is(ENDED).sum() > len(self._settings.processes):
             return now_ns()
-        steady = [
-            times[-1]
-            for times in tables
-            if sum(0 < at_ns - self._started_ns < _STEADY_NS for at_ns in times[:1000]) >= _STEADY_INTERVALS
-        ]
-        committed_ns = min(steady, default=max((times[-1] for times in tables), default=0))
-        reported_ns = self._reported_ns(ops)
-        if steady and attempts(ops, self._config).any():
-            return min(committed_ns, reported_ns)
-        return committed_ns if steady else max(committed_ns, reported_ns)
+        worked_ns = self._reported_ns(ops)
+        if not attempts(ops, self._config).any():
+            worked_ns = max([worked_ns, *(times[-1] for times in self._work_ns())])
+        parts = self._activity.last_seen() if self._activity else []
+        return min([worked_ns, *(last_ns for last_ns, _ in parts)])
+
+    def slack_ns(self, wanted_ns: int) -> int:
+        """Return how much longer than the limit to wait for the parts that have not worked since this time."""
+        parts = self._activity.last_seen() if self._activity else []
+        return min((slack_ns for last_ns, slack_ns in parts if last_ns < wanted_ns), default=0)
+
+    async def drain(self) -> None:
+        """Stop the main process, and let the others finish its work before the drill's own queries run."""
+        settings = self._settings
+        if settings.processes and settings.queries and (primary := (await self._cluster.view()).primary):
+            self._drain_file.touch()
+            self._is_drained = await sql_checks.wait_until_drained(
+                self._cluster,
+                primary,
+                settings,
+                lambda: self._acked_ids(self._recent_ops()),
+                max((slack for _, slack in self._activity.last_seen()), default=0) if self._activity else 0,
+            )
 
     def _work_ns(self) -> list[list[int]]:
         return [times for times in list(self._watch.work_ns.values()) if times] if self._watch else []
@@ -192,6 +230,10 @@ class ProgramSession:
         reported = attempts(ops, self._config)
         reported = reported if reported.any() else ops.f_is(self._config.workload)
         return int(ops.complete_ns[reported & ops.outcome_is(Outcome.OK)].max(initial=0))
+
+    def _exited_early(self, failure: str) -> ProgramNotStartedError:
+        how = f" ({failure.partition(': ')[0]})" if failure else ""
+        return self._not_started(f"your program exited before any fault was injected{how}")
 
     def _not_started(self, what: str) -> ProgramNotStartedError:
         lines = self._last_lines()
@@ -218,6 +260,8 @@ class ProgramSession:
 
     async def stop(self) -> None:
         """Stop watching the servers, and store the program's output."""
+        if self._activity:
+            await self._activity.stop()
         if self._watch:
             await self._watch.stop()
             self._name.stop()
@@ -245,6 +289,7 @@ class ProgramSession:
             unchecked=tuple(self._unchecked()),
             connection=self._connection(),
             last_lines=tuple(self._last_lines()),
+            steady_state=self._activity.recorded(first_fault_ns(history)) if self._activity else None,
         )
         if history.final is not None:
             cluster, node = self._cluster, history.final.primary
@@ -257,6 +302,8 @@ class ProgramSession:
                 ids = await sql_checks.compare_ids(
                     cluster, node, settings.stored_ids, self._acked_ids(history.ops)
                 )
+                if ids.missing and not self._is_drained:
+                    ids = IdComparison(error=f"your workers were still storing {ids.missing:,} missing IDs")
                 record = replace(record, ids=ids)
         return await asyncio.to_thread(with_commits, history, self._config, record, measured)
 
@@ -275,6 +322,8 @@ class ProgramSession:
                 else "the program's writes"
             )
             return
+        if self._activity and self._activity.error:
+            yield f"whether the program's connections recovered ({self._activity.error})"
         for kind, names in (
             ("unlogged", self._watch.tables.unlogged),
             ("foreign", self._watch.tables.foreign),
@@ -295,3 +344,8 @@ class ProgramSession:
         elif has_name and self._settings.argv:
             parts.append("a driver that takes only one host gets a name that follows the primary at once")
         return "; ".join(parts)
+
+
+def _first_failure(ops: Ops) -> str:
+    """Return how the first of a program's processes failed, or ""."""
+    return next(filter(None, map(ops.error_text, np.flatnonzero(ops.f_is(ENDED)).tolist())), "")

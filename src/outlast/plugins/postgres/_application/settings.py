@@ -78,6 +78,13 @@ SHARED: Final = (
         minimum=1,
     ),
     Parameter(
+        "learn",
+        "duration",
+        None,
+        "how long to observe the program before the first fault; if not set, 5s, or up to 50s if it writes rarely",
+        minimum=1,
+    ),
+    Parameter(
         "stored_ids", "string", None, "a query that returns the stored IDs, to find lost and duplicated ones"
     ),
     _Named("invariants", "string", None, "queries that must each return true at the end"),
@@ -96,6 +103,13 @@ COMMAND: Final = (
         maximum=65535,
     ),
     Parameter("restart", "bool", None, "start a process again when it exits, as a supervisor would"),
+    Parameter(
+        "stop_timeout",
+        "duration",
+        None,
+        "how long a process may take to exit after SIGTERM; 30s if not set",
+        minimum=1,
+    ),
     _Named("env", "string", None, "environment variables; $NAME stands for another one, such as $PGHOST"),
     Parameter(
         "unassisted",
@@ -142,6 +156,8 @@ class ProgramSettings:
     env: Mapping[str, str] = field(default_factory=dict)
     setup: Sequence[Command] = ()
     start_timeout: float | None = None
+    learn: float | None = None
+    stop_timeout: float = 30.0
     stored_ids: str = ""
     acked_ids: str = ""
     invariants: Mapping[str, str] = field(default_factory=dict)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Final
 
 import psycopg
 
+from outlast.clock import now_ns
 from outlast.errors import ConfigError
 from outlast.history._programs import IdComparison, Invariant
 from outlast.history.wording import plural
@@ -17,9 +19,12 @@ from outlast.plugins.postgres.servers.remote_probe import one_line
 from outlast.plugins.postgres.servers.views import within
 from outlast.systems.base import Cluster, HasServers
 from outlast.timeout_scaling import scaled
+from outlast.units import NS_PER_S
 
 _TIMEOUT_S: Final = 60.0
 _EXAMPLES_MAX: Final = 5
+_DRAIN_PATIENCE_NS: Final = 10 * NS_PER_S
+_DRAIN_MAX_NS: Final = 120 * NS_PER_S
 
 
 async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -> list[str | None]:
@@ -92,3 +97,40 @@ async def check_invariant(cluster: Cluster, node: str, name: str, query: str) ->
         rows = f" for {len(wrong):,} of {plural(len(values), 'row')}" if len(values) > 1 else ""
         return Invariant(name, False, f"it returned {wrong[0]}{rows}")
     return Invariant(name, True)
+
+
+async def wait_until_drained(
+    cluster: Cluster,
+    node: str,
+    settings: ProgramSettings,
+    acked: Callable[[], Collection[str]],
+    pause_ns: int,
+) -> bool:
+    """Wait until the drill's queries pass, or no longer get closer to that. Return False if they still did at the end.
+
+    Args:
+        acked: Returns the IDs that the program has acknowledged so far.
+        pause_ns: For how long one of its workers may pause.
+    """
+    began_ns = progress_ns = now_ns()
+    previous = None
+    while now_ns() < progress_ns + _DRAIN_PATIENCE_NS + pause_ns:
+        if now_ns() > began_ns + _DRAIN_MAX_NS + pause_ns:
+            return False
+        await asyncio.sleep(1)
+        ids = (
+            await compare_ids(cluster, node, settings.stored_ids, acked())
+            if settings.stored_ids
+            else IdComparison()
+        )
+        invariants = [await check_invariant(cluster, node, *named) for named in settings.invariants.items()]
+        left = (
+            ids.missing,
+            ids.error,
+            [invariant.reason for invariant in invariants if invariant.holds is False],
+        )
+        if not any(left):
+            break
+        if left != previous:
+            previous, progress_ns = left, now_ns()
+    return True

@@ -117,7 +117,7 @@ class Tables:
                 if kind == "t":
                     self._toast.add((oid, file))
                 is_foreign = kind == "f"
-                if (is_foreign or is_unlogged) and self._is_programs(name):
+                if (is_foreign or is_unlogged) and self.is_programs(name):
                     (self.foreign if is_foreign else self.unlogged).add(name)
 
     def written(self, changes: frozenset[Change]) -> Written:
@@ -130,7 +130,7 @@ class Tables:
         names = {name for _, _, name in named}
         if _PROBE_TABLE in names:
             return Written(Author.PROBE)
-        if tables := sorted(filter(self._is_programs, names)):
+        if tables := sorted(filter(self.is_programs, names)):
             # An update of a long value inserts and deletes TOAST rows.
             kinds = {
                 f"{kind} {name}"
@@ -142,7 +142,8 @@ class Tables:
             return Written(Author.SCHEMA, ("the system catalogs",))
         return Written(Author.OTHER)
 
-    def _is_programs(self, name: str) -> bool:
+    def is_programs(self, name: str) -> bool:
+        """Return whether a table is the program's."""
         if self._only:
             return name in self._only
         return not (name in self._others or _BACKGROUND.fullmatch(name) or _CATALOG.fullmatch(name))

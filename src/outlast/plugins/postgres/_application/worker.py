@@ -25,6 +25,7 @@ from outlast.hosts.agent import syscalls
 from outlast.net.rtnetlink import RtNetlink
 from outlast.net.ruleset import hardware_address
 from outlast.plugins.postgres._application import private_directory
+from outlast.plugins.postgres._application.process_samples import sampling_processes
 from outlast.plugins.postgres.clients._connection_probe import probing_connections
 from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
 from outlast.workloads import WORKLOADS
@@ -32,6 +33,9 @@ from outlast.workloads.config import WorkerConfig
 
 VARIABLE: Final = "OUTLAST_APPLICATION"
 HOSTS_FILE: Final = "application-hosts"
+DRAIN_SUFFIX: Final = ".drain"
+SAMPLES_SUFFIX: Final = ".samples"
+"""Two files beside the worker's configuration. Once the first exists, the main process stops, and the others go on."""
 
 
 class Application(TypedDict):
@@ -102,7 +106,7 @@ def _is_listening(port: int) -> bool:
     return False
 
 
-def _run(config: WorkerConfig, application: Application, env: dict[str, str]) -> None:
+def _run(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> None:
     """Run all processes until SIGTERM. The main one starts last and stops first, because it may use the others."""
     stopped = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -112,13 +116,21 @@ def _run(config: WorkerConfig, application: Application, env: dict[str, str]) ->
         name = f"{config.name}-{index}" if index else config.name
         first = config.first_process + index * CLIENTS
         worker = WORKLOADS[config.workload].worker(
-            replace(config, name=name, argv=argv, first_process=first, probe_dsns=())
+            replace(
+                config, name=name, argv=argv, first_process=first, probe_dsns=(), drain_s=config.drain_s / 2
+            )
         )
         assert isinstance(worker, ProgramWorker)
         worker._env, worker._label = env, label
         worker._restarts |= application["restart"]
         workers.append(worker)
-    with probing_connections(config), ThreadPoolExecutor(len(workers)) as threads:
+
+    def labels() -> dict[int, str]:
+        return {session: worker._label for worker in workers for session in worker._sessions[-2:]}
+
+    samples, drain = file.with_suffix(SAMPLES_SUFFIX), file.with_suffix(DRAIN_SUFFIX)
+    sampling = sampling_processes(samples, labels) if application["runtime"] else contextlib.nullcontext()
+    with probing_connections(config), sampling, ThreadPoolExecutor(len(workers)) as threads:
         running = [threads.submit(worker.run) for worker in workers[1:]]
         if port := application["wait_for_port"]:
             print(f"outlast: waiting for port {port}", flush=True)
@@ -126,10 +138,11 @@ def _run(config: WorkerConfig, application: Application, env: dict[str, str]) ->
                 time.sleep(POLL_S)
         if not stopped.is_set():
             running.append(threads.submit(workers[0].run))
-            while (
-                not stopped.is_set()
-            ):  # polled, because a signal that another thread receives does not wake this one
+            # This polls, because a signal that another thread receives does not wake this one.
+            while not stopped.is_set():
                 time.sleep(POLL_S)
+                if drain.exists():
+                    workers[0].stop()
             workers[0].stop()
             wait(running[-1:])
         for worker in workers:
@@ -153,7 +166,7 @@ def main(arguments: list[str]) -> int:
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
         return _set_up(application["setup"], config.folder, env)
-    _run(config, application, env)
+    _run(config, Path(arguments[0]), application, env)
     return 0
 
 

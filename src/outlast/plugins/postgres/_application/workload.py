@@ -71,11 +71,12 @@ class ApplicationWorkload(ProgramWorkload):
         argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
         if not await _is_visible(context.host, argv):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
-        clients = CLIENTS * (1 + len(self._settings(spec.params).processes))
+        settings = self._settings(spec.params)
+        clients = CLIENTS * (1 + len(settings.processes))
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
         if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:
             config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))
-        return [config]
+        return [replace(config, drain_s=2 * settings.stop_timeout)]  # the main process first, then the others
 
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]

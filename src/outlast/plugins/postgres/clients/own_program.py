@@ -101,6 +101,8 @@ class ProgramWorker:
         self._restarts = workload.restarts
         self._label = ""
         """The name of this process if it runs alongside the main one, or else ""."""
+        self._sessions: list[int] = []
+        """The session ID of each start of the program."""
         self._count = 0
         self._since_ns = now_ns()
 
@@ -154,6 +156,7 @@ class ProgramWorker:
             )
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
+        self._sessions.append(process.pid)
         if not self._in_kit:  # The driver kit's load begins only when every program has placed an order.
             self._note(self._LIFE_CLIENT, STARTED, Outcome.OK, "")
         assert process.stdout is not None

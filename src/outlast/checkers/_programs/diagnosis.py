@@ -1,0 +1,128 @@
+"""Names why a program did not recover, from what its connections, its processes and the servers showed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from outlast.checkers._programs.advice import advice
+from outlast.checkers.causes._search import quoted_lines
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.durability.writes import seconds_in
+from outlast.history._programs import ProgramRecord
+from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
+from outlast.history.history import History
+from outlast.history.wording import joined, plural, rounded_seconds
+from outlast.units import NS_PER_S
+
+_READ_ONLY: Final = re.compile(r"cannot execute \w.* (in a read-only transaction|during recovery)")
+_PREPOSITIONS: Final = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}
+_MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
+
+
+def described_part(part: ProgramPart) -> str:
+    """Return a part's name for a sentence."""
+    if part.kind is PartKind.WRITES:
+        change, _, table = part.name.partition(" ")
+        return (
+            f"{_PREPOSITIONS[change]} {table}"
+            if table and change in _PREPOSITIONS
+            else f"writes to {part.name}"
+        )
+    return {
+        PartKind.PROCESSES: f"{plural(part.count, 'process', 'processes')} of {part.name}",
+        PartKind.LISTEN: f"LISTEN on {part.name}",
+        PartKind.LOCK: f"the advisory {'lock' if part.count == 1 else 'locks'} {part.name}",
+        PartKind.QUERIES: f"the queries of {part.name}",
+        PartKind.READS: f"reads of {part.name}",
+    }[part.kind]
+
+
+def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
+    """Return how many connections waited, for a sentence."""
+    total = max(len(waits), record.steady_state.connections if record.steady_state else 0)
+    hosts = joined(sorted({wait.host for wait in waits}))
+    return f"{len(waits)} of {plural(total, 'connection')} waited for {hosts}"
+
+
+def cause_in_program(record: ProgramRecord, rule: str, sentence: str, *, permanent: bool = True) -> Cause:
+    """Return a cause with the advice for the program's driver."""
+    drivers = record.steady_state.drivers if record.steady_state else ()
+    return Cause(rule, sentence, remedy=advice(rule, drivers), permanent=permanent)
+
+
+def downtime_cause(
+    history: History,
+    record: ProgramRecord,
+    parts: Sequence[ProgramPart],
+    waits: Sequence[SocketWait],
+    *,
+    back_ns: int,
+    ended: bool,
+) -> Cause:
+    """Return why a program, or some of its parts, stayed down for too long after the cluster was back at back_ns."""
+    if waits:
+        processes = joined(sorted({wait.process for wait in waits}))
+        longest_s = max(min(wait.until_ns, history.end_ns) - wait.since_ns for wait in waits) / NS_PER_S
+        sentence = (
+            f"In {processes}, {described_waits(record, waits)} for up to {rounded_seconds(longest_s)}. No reply came, "
+            "and no timeout ended the wait."
+        )
+        return cause_in_program(record, "program-waits-for-dead-host", sentence)
+    refusals = [
+        line for line in history.said if line.last_ns > back_ns + NS_PER_S and _READ_ONLY.search(line.text)
+    ]
+    if refusals:
+        sentence = (
+            f"Your program stayed connected to {refusals[-1].node}, a standby, which refused its writes with SQLSTATE "
+            f"25006 until {seconds_in(history, refusals[-1].last_ns):.1f} s."
+        )
+        cause = cause_in_program(record, "program-stays-on-read-only", sentence)
+        return Cause(cause.rule, sentence, quoted_lines(refusals[-1:], history), cause.remedy, permanent=True)
+    if found := next(_causes_of_parts(record, parts, ended=ended), None):
+        return found
+    since = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on"
+    if ended:
+        sentence = f"{since}, so the rest of the delay was in your program."
+        return cause_in_program(record, "program-slow-to-recover", sentence, permanent=False)
+    what = joined([described_part(part) for part in parts[:3]] or ["your program's writes"])
+    return cause_in_program(record, "program-never-reconnected", f"{since}, but {what} did not resume.")
+
+
+def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, ended: bool) -> Iterator[Cause]:
+    in_time = " in time" if ended else ""
+    for part in parts:
+        what = described_part(part)
+        if part.kind is PartKind.PROCESSES:
+            sentence = f"Your program ran {what} before the fault. At least one exited, and none replaced it{in_time}."
+            yield cause_in_program(record, "program-exited", sentence)
+        elif part.kind is PartKind.LISTEN:
+            sentence = (
+                f"The fault ended the session with {what}, and your program did not listen again{in_time}."
+            )
+            yield cause_in_program(record, "program-lost-listen", sentence)
+        elif part.kind is PartKind.LOCK:
+            sentence = f"The fault released {what}, and your program did not take it again{in_time}."
+            yield cause_in_program(record, "program-lost-lock", sentence)
+        elif part.kind is PartKind.QUERIES and not ended:
+            sentence = f"The process {part.name} lost its connection, and never reconnected."
+            yield cause_in_program(record, "program-never-reconnected", sentence)
+
+
+def released_lock(history: History, record: ProgramRecord) -> Cause | None:
+    """Return a cause if a fault released an advisory lock that the program had held all along."""
+    for part in record.steady_state.parts if record.steady_state else ():
+        times = (
+            [at_ns for at_ns in part.times_ns if at_ns < history.end_ns] if part.kind is PartKind.LOCK else []
+        )
+        for last_ns, next_ns in pairwise([*times, history.end_ns]):
+            faults = [fault for fault in history.faults if fault.started_ns < next_ns]
+            if faults and next_ns - last_ns > _MISSED_SAMPLE_NS:
+                sentence = (
+                    f"The {faults[-1].fault} released {described_part(part)}. A holder that did not notice went on "
+                    "beside the next one."
+                )
+                return cause_in_program(record, "program-lost-lock", sentence)
+    return None

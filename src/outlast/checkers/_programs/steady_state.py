@@ -1,0 +1,147 @@
+"""Compares what a program does after a fault with what it kept doing before.
+
+Each part of a program is a series of times at which it worked. The series before the fault gives its rhythm, and the
+part is late if it misses that rhythm after the rest of the program has resumed. Rates are not compared, because a busy
+machine changes them too. The cost is O(n log n) in the number of times.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from outlast.checkers.durability.writes import durable_acks_of
+from outlast.history._programs import ProgramRecord, commit_function
+from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
+from outlast.history.history import FaultRecord, History
+from outlast.units import NS_PER_S
+
+MARGIN_NS: Final = 3 * NS_PER_S
+"""A part that resumes this soon after it was due is not late."""
+_OLDER_RUNS_NS: Final = 10 * NS_PER_S
+"""How far before the fault the steady state begins, in a run that has no record of that."""
+_STATISTICS_DELAY_NS: Final = 10 * NS_PER_S
+_CERTAIN_SECONDS: Final = 3
+_DENSE_EVENTS: Final = 8
+_SILENCING: Final = ("host_power_off", "host_frozen", "power_loss", "net_blackhole")
+
+
+class Rhythm(NamedTuple):
+    """How a part worked before the fault.
+
+    Attributes:
+        pause_ns: Its longest pause.
+        slack_ns: How much of a later silence may be its own pause, or a delay in observing it.
+        is_certain: Whether it was seen often enough for its absence to be a failure.
+    """
+
+    pause_ns: int
+    slack_ns: int
+    is_certain: bool
+
+
+class LatePart(NamedTuple):
+    """A part that was silent from start_ns to end_ns. ended: False if the run ended first."""
+
+    part: ProgramPart
+    rhythm: Rhythm
+    start_ns: int
+    end_ns: int
+    ended: bool
+
+    @property
+    def certain_ns(self) -> int:
+        """The time for which it certainly did not work."""
+        return max(0, self.end_ns - self.start_ns - self.rhythm.slack_ns) if self.rhythm.is_certain else 0
+
+
+def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
+    """Return a part's rhythm, or None if it happened only once, or had stopped before the fault."""
+    times = part.times_ns
+    before = times[bisect_left(times, since_ns) : bisect_left(times, fault_ns)]
+    if not before or before[-1] - before[0] < NS_PER_S:
+        return None
+    pause_ns = max(later - earlier for earlier, later in pairwise(before))
+    if fault_ns - before[-1] > 2 * pause_ns + NS_PER_S // 2:
+        return None
+    slack_ns = pause_ns if part.count or len(before) >= _DENSE_EVENTS else 2 * pause_ns
+    if part.kind is PartKind.READS:
+        slack_ns += _STATISTICS_DELAY_NS
+    seconds = len({(at_ns - before[0] + NS_PER_S // 10) // NS_PER_S for at_ns in before})
+    return Rhythm(pause_ns, slack_ns, bool(part.count) or seconds >= _CERTAIN_SECONDS)
+
+
+def steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
+    """Return what a program kept doing until the first fault."""
+    if not history.faults:
+        return []
+    fault_ns = min(fault.started_ns for fault in history.faults)
+    state = record.steady_state
+    since_ns = state.since_ns if state else fault_ns - _OLDER_RUNS_NS
+    parts = [*(state.parts if state else ()), *_writes(history, record)]
+    parts.sort(key=lambda part: list(PartKind).index(part.kind))
+    return [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, since_ns, fault_ns))]
+
+
+def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
+    """Yield the surviving commits that made each kind of change to each table."""
+    ops, keys_of = history.ops, defaultdict(list)
+    durable = durable_acks_of(history, commit_function(record.workload))
+    for key, changes in enumerate(record.changes or record.tables):
+        for change in changes:
+            keys_of[change].append(key)
+    for change, keys in sorted(keys_of.items()):
+        times = np.sort(ops.complete_ns[durable & np.isin(ops.key, keys)])
+        yield ProgramPart(PartKind.WRITES, change, tuple(times.tolist()))
+
+
+def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> Iterator[LatePart]:
+    """Yield each steady part that the faults stopped for longer than the rest of the program.
+
+    Args:
+        resumed_ns: When the program first worked again. A part that stops well after that has finished its work.
+    """
+    starts_ns = [fault.started_ns for fault in history.faults]
+    for part, rhythm in steady_parts(history, record):
+        times = [at_ns for at_ns in part.times_ns if at_ns < history.end_ns]
+        silences = [
+            (max(last_ns, min(starts_ns)), next_ns)
+            for last_ns, next_ns in pairwise([*times, history.end_ns])
+            if last_ns < max(resumed_ns, *starts_ns) + MARGIN_NS
+        ]
+        start_ns, end_ns = max(silences, key=lambda silence: silence[1] - silence[0], default=(0, 0))
+        ended = end_ns < history.end_ns
+        if end_ns > max(start_ns, resumed_ns) + rhythm.slack_ns + (MARGIN_NS if ended else NS_PER_S):
+            yield LatePart(part, rhythm, start_ns, end_ns, ended)
+
+
+def is_stuck(wait: SocketWait, fault_ns: int) -> bool:
+    """Return whether a wait is due to a fault, and not to a lock or a long query on a healthy server."""
+    return wait.is_unanswered or wait.opened_ns < fault_ns < wait.since_ns + NS_PER_S
+
+
+def stuck_connections(history: History, record: ProgramRecord) -> list[SocketWait]:
+    """Return the waits that the faults caused.
+
+    A connection that only the healing released counts from the start of the fault: it was of no use from then on.
+    """
+    waits = record.steady_state.waits if record.steady_state else ()
+    return [stuck for wait in waits if (stuck := _since_its_fault(wait, history.faults))]
+
+
+def _since_its_fault(wait: SocketWait, faults: Sequence[FaultRecord]) -> SocketWait | None:
+    for fault in reversed([fault for fault in faults if fault.started_ns < wait.until_ns]):
+        is_older = wait.opened_ns < fault.started_ns
+        is_silenced = is_older and fault.fault in _SILENCING and wait.host in fault.targets
+        if is_silenced or is_stuck(wait, fault.started_ns):
+            is_released = is_older and wait.since_ns < (fault.healing_ns or 0) < wait.until_ns + NS_PER_S
+            since_ns = fault.started_ns if is_released else max(wait.since_ns, fault.started_ns)
+            return SocketWait(
+                wait.process, wait.host, wait.opened_ns, since_ns, wait.until_ns, wait.is_unanswered
+            )
+    return None

@@ -1,0 +1,190 @@
+"""Combines the samples of a program's processes and of the servers into its steady state."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast.checkers._programs.steady_state import Rhythm, is_stuck, rhythm_of
+from outlast.clock import now_ns
+from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
+from outlast.plugins.postgres._application.process_samples import ProcessSample
+from outlast.plugins.postgres._application.server_samples import ServerSampler
+from outlast.plugins.postgres._application.watch import CommitWatch
+from outlast.systems.base import Cluster
+from outlast.systems.wait import stop_polling
+from outlast.units import NS_PER_S
+
+_SETTLED_NS: Final = 3 * NS_PER_S
+"""The processes, listeners and locks that count are those that were there for this long before the fault."""
+_START_UP_NS: Final = 2 * NS_PER_S
+_RECORDED_WAIT_NS: Final = 2 * NS_PER_S
+_REFRESH_NS: Final = NS_PER_S // 4
+
+
+class ActivityWatch:
+    """Observes a program between ``start`` and ``stop``.
+
+    Args:
+        file: The worker appends its samples to this.
+        watch: Shows commits sooner than the servers' counters, and in every database, but skips some under load.
+
+    Attributes:
+        since_ns: When the program had started to work.
+        fault_ns: When the first fault is due.
+        error: Why its connections could not be observed, or "".
+    """
+
+    def __init__(self, cluster: Cluster, file: Path, watch: CommitWatch) -> None:
+        self._cluster = cluster
+        self._file = file
+        self._offset = 0
+        self._servers = ServerSampler(cluster, watch.tables.is_programs)
+        self._watch = watch
+        self._tasks: list[asyncio.Task[None]] = []
+        self._executables: list[tuple[int, dict[str, int]]] = []
+        self._connected: set[str] = set()
+        self._connections: list[tuple[int, int]] = []
+        self._queries_ns: defaultdict[str, list[int]] = defaultdict(list)
+        self._waits: list[SocketWait] = []
+        self._open_waits: dict[int, SocketWait] = {}
+        self._drivers: set[str] = set()
+        self._steady: tuple[int, list[tuple[int, Rhythm]]] = (0, [])
+        self.since_ns = self.fault_ns = 0
+        self.error = ""
+
+    def start(self) -> None:
+        """Begin to sample the servers."""
+        self._file.unlink(missing_ok=True)
+        self._tasks = [
+            asyncio.create_task(self._servers.sample(node.name)) for node in self._cluster.spec.nodes
+        ]
+
+    async def stop(self) -> None:
+        """Stop that."""
+        await stop_polling(*self._tasks)
+
+    def has_rare_writes(self, *, needs_writes: bool) -> bool:
+        """Return whether some kind of write has been seen after start-up, but too seldom to know its rhythm.
+
+        Args:
+            needs_writes: Whether it also counts as rare that no write has a rhythm yet.
+        """
+        at_ns, is_known = now_ns(), False
+        for part in (part for part in self._parts(at_ns) if part.kind is PartKind.WRITES):
+            rhythm = rhythm_of(part, self.since_ns, at_ns)
+            if rhythm and rhythm.is_certain:
+                is_known = True
+            elif part.times_ns[-1] > self.since_ns + _START_UP_NS:
+                return True
+        return needs_writes and not is_known
+
+    def last_seen(self) -> list[tuple[int, int]]:
+        """Return when each steady part last worked, and for how long it may then pause.
+
+        A connection that is stuck has not worked since the fault, or since it was opened.
+        """
+        refreshed_ns, steady = self._steady
+        if now_ns() > refreshed_ns + _REFRESH_NS:
+            self._read()
+            steady = [
+                (part.times_ns[-1], rhythm)
+                for part in self._parts(self.fault_ns)
+                if (rhythm := rhythm_of(part, self.since_ns, self.fault_ns))
+            ]
+            self._steady = now_ns(), steady
+        stuck = [wait for wait in self._open_waits.values() if is_stuck(wait, self.fault_ns)]
+        return [
+            *((last_ns, rhythm.slack_ns) for last_ns, rhythm in steady),
+            *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck),
+        ]
+
+    def recorded(self, fault_ns: int) -> SteadyState:
+        """Return the observations of a run. They leave out the writes, for which the WAL has exact times."""
+        self._read()
+        parts = [part for part in self._parts(fault_ns) if part.kind is not PartKind.WRITES]
+        waits = [*self._waits, *self._open_waits.values()]
+        before = [count for at_ns, count in self._connections if at_ns < fault_ns]
+        return SteadyState(
+            self.since_ns,
+            tuple(part for part in parts if rhythm_of(part, self.since_ns, fault_ns)),
+            tuple(wait for wait in waits if wait.until_ns - wait.since_ns >= _RECORDED_WAIT_NS),
+            before[-1] if before else 0,
+            tuple(sorted(self._drivers)),
+        )
+
+    def _parts(self, fault_ns: int) -> Iterator[ProgramPart]:
+        for name in sorted(self._connected):
+            counts = [
+                (at_ns, running.get(name, 0), running.get(name, 0)) for at_ns, running in self._executables
+            ]
+            yield from _counted(PartKind.PROCESSES, name, counts, fault_ns)
+        held = self._servers.held
+        if before := [sample for sample in held if sample.at_ns < fault_ns]:
+            channels = sorted({channel for session in before[-1].channels for channel in session})
+            counts = [(sample.at_ns, len(sample.channels), sample.listeners) for sample in held]
+            yield from _counted(PartKind.LISTEN, ", ".join(channels), counts, fault_ns)
+            settled = [set(sample.locks) for sample in before if sample.at_ns > fault_ns - _SETTLED_NS]
+            keys = set(before[-1].locks).intersection(*settled)
+            counts = [(sample.at_ns, len(keys), len(sample.locks)) for sample in held]
+            yield from _counted(PartKind.LOCK, ", ".join(sorted(keys)), counts, fault_ns)
+        for name, times in self._queries_ns.items():
+            yield ProgramPart(PartKind.QUERIES, name, tuple(times))
+        for (kind, name), times in self._servers.used_ns.items():
+            yield ProgramPart(kind, name, tuple(times))
+        for name, times in list(self._watch.work_ns.items()):
+            if times:
+                yield ProgramPart(PartKind.WRITES, name, tuple(times))
+
+    def _read(self) -> None:
+        """Take in the complete lines that the worker has added."""
+        if not self._file.exists():
+            return
+        with self._file.open("rb") as file:
+            file.seek(self._offset)
+            for line in file:
+                if line.endswith(b"\n"):
+                    self._offset += len(line)
+                    self._add(json.loads(line))
+
+    def _add(self, sample: ProcessSample) -> None:
+        at_ns = sample["at_ns"]
+        hosts = {host.address: name for name, host in self._cluster.lab.hosts.items()}
+        self.error = sample["error"] or self.error
+        self._drivers.update(sample["drivers"])
+        self._executables.append((at_ns, sample["executables"]))
+        self._connections.append((at_ns, len(sample["connections"])))
+        self._connected.update(connection["executable"] for connection in sample["connections"])
+        for name in {
+            connection["process"] for connection in sample["connections"] if connection["has_received"]
+        }:
+            self._queries_ns[name].append(at_ns)
+        ended, self._open_waits = self._open_waits, {}
+        for connection in sample["connections"]:
+            if since_ns := connection["waits_since_ns"]:
+                host = hosts.get(connection["peer"], connection["peer"])
+                new = SocketWait(connection["process"], host, connection["opened_ns"], since_ns, at_ns, False)
+                wait = ended.pop(connection["inode"], new)
+                is_unanswered = wait.is_unanswered or connection["is_unanswered"]
+                self._open_waits[connection["inode"]] = replace(
+                    wait, until_ns=at_ns, is_unanswered=is_unanswered
+                )
+        self._waits += ended.values()
+
+
+def _counted(
+    kind: PartKind, name: str, samples: Sequence[tuple[int, int, int]], fault_ns: int
+) -> Iterator[ProgramPart]:
+    """Yield the part that consists in having a number of something, unless the program had none before the fault.
+
+    Args:
+        samples: The time, how many there were for certain, and how many there may have been.
+    """
+    settled = [certain for at_ns, certain, _ in samples if fault_ns - _SETTLED_NS < at_ns < fault_ns]
+    if usual := min(settled, default=0):
+        yield ProgramPart(kind, name, tuple(at_ns for at_ns, _, count in samples if count >= usual), usual)

@@ -1,0 +1,192 @@
+"""Samples a program's processes and their connections. It runs in the worker, on the clients' host.
+
+Only connections that last from one sample to the next are seen. Shorter ones show in the tables that they use.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, NamedTuple, TypedDict
+
+from outlast.clock import now_ns
+from outlast.plugins.postgres._application.drivers import drivers_of
+from outlast.plugins.postgres._application.sockets import TcpConnection, tcp_connections
+
+INTERVAL_S: Final = 0.5
+_NAME_WORDS: Final = 3
+_PLAIN_WORD: Final = re.compile(r"[\w.:-]{1,40}")
+
+
+class SampledConnection(TypedDict):
+    """A lasting connection. waits_since_ns: 0 unless it has waited for a reply since the previous sample."""
+
+    inode: int
+    process: str
+    executable: str
+    peer: str
+    opened_ns: int
+    has_received: bool
+    waits_since_ns: int
+    is_unanswered: bool
+
+
+class ProcessSample(TypedDict):
+    """One line of the file.
+
+    Attributes:
+        executables: How many processes run each.
+        drivers: Those of the processes that have connected since the previous sample.
+        error: Why the connections could not be listed, or "".
+    """
+
+    at_ns: int
+    executables: dict[str, int]
+    connections: list[SampledConnection]
+    drivers: list[str]
+    error: str
+
+
+class _Process(NamedTuple):
+    """label: its name in the drill, or "". executable: that label, or else the name of its program."""
+
+    label: str
+    executable: str
+
+
+@dataclass
+class _Tracked:
+    last: TcpConnection
+    opened_ns: int
+    waits_since_ns: int = 0
+    owner: tuple[str, str] | None = None
+    """The name and the executable of its process, once they have been looked up. They are "" if it is Outlast's."""
+
+
+@contextlib.contextmanager
+def sampling_processes(path: Path, labels: Callable[[], Mapping[int, str]]) -> Iterator[None]:
+    """Append samples to a file during a with block.
+
+    Args:
+        labels: Returns the drill's name for each session that the program's processes run in.
+    """
+    stopped, sampler = threading.Event(), _ProcessSampler()
+
+    def sample() -> None:
+        with path.open("w", buffering=1, encoding="utf-8") as file:
+            while not stopped.wait(INTERVAL_S):
+                print(json.dumps(sampler.sample(labels())), file=file)
+
+    thread = threading.Thread(target=sample, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        thread.join(2 * INTERVAL_S)
+
+
+class _ProcessSampler:
+    def __init__(self) -> None:
+        self._tracked: dict[int, _Tracked] = {}
+        self._examined: set[int] = set()
+        self._drivers: set[str] = set()
+
+    def sample(self, labels: Mapping[int, str]) -> ProcessSample:
+        at_ns, processes, error = now_ns(), dict(_processes(labels)), ""
+        try:
+            current = [found for found in tcp_connections() if not found.peer.startswith(("127.", "::1"))]
+        except OSError as trouble:
+            current, error = [], str(trouble)
+        earlier, self._drivers = self._tracked, set()
+        self._tracked = {found.inode: earlier.get(found.inode) or _Tracked(found, at_ns) for found in current}
+        lasting = [found for found in current if found.inode in earlier]
+        # Until the driver is known, brief connections are worth the search too.
+        if not self._examined or any(earlier[found.inode].owner is None for found in lasting):
+            self._find_owners(processes)
+        connections = [self._updated(found, at_ns) for found in lasting]
+        return ProcessSample(
+            at_ns=at_ns,
+            executables=Counter(process.executable for process in processes.values()),
+            connections=[connection for connection in connections if connection["process"]],
+            drivers=sorted(self._drivers),
+            error=error,
+        )
+
+    def _find_owners(self, processes: Mapping[int, _Process]) -> None:
+        """A forked child inherits its parent's connections, so the oldest process that has one is its owner."""
+        unowned = {inode: tracked for inode, tracked in self._tracked.items() if tracked.owner is None}
+        for pid, process in sorted(processes.items()) if unowned else ():
+            for inode in unowned.keys() & _socket_inodes(pid):
+                unowned.pop(inode).owner = (process.label or _command_name(pid), process.executable)
+                if pid not in self._examined:
+                    self._examined.add(pid)
+                    self._drivers |= drivers_of(pid)
+        for tracked in unowned.values():
+            tracked.owner = ("", "")
+
+    def _updated(self, found: TcpConnection, at_ns: int) -> SampledConnection:
+        tracked = self._tracked[found.inode]
+        has_received = found.received > tracked.last.received
+        still_waits = found.is_waiting and tracked.last.is_waiting and not has_received
+        began_ns = at_ns - int(INTERVAL_S * 1e9)
+        tracked.waits_since_ns = (tracked.waits_since_ns or began_ns) if still_waits else 0
+        tracked.last = found
+        process, executable = tracked.owner or ("", "")
+        return SampledConnection(
+            inode=found.inode,
+            process=process,
+            executable=executable,
+            peer=found.peer,
+            opened_ns=tracked.opened_ns,
+            has_received=has_received,
+            waits_since_ns=tracked.waits_since_ns,
+            is_unanswered=found.is_unanswered,
+        )
+
+
+def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _Process]]:
+    """Yield the program's processes. One that has exited has no executable any more."""
+    for entry in Path("/proc").iterdir():
+        with contextlib.suppress(OSError):
+            if entry.name.isdecimal() and (session := os.getsid(int(entry.name))) in labels:
+                label, program = labels[session], (entry / "exe").readlink().name
+                yield int(entry.name), _Process(label, f"{label} ({program})" if label else program)
+
+
+def _socket_inodes(pid: int) -> set[int]:
+    inodes = set()
+    with contextlib.suppress(OSError):
+        for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+            with contextlib.suppress(OSError):
+                if (target := str(descriptor.readlink())).startswith("socket:["):
+                    inodes.add(int(target.removeprefix("socket:[").removesuffix("]")))
+    return inodes
+
+
+def _command_name(pid: int) -> str:
+    """Return the start of a command line, which its replacement will share. Options are left out, as are secrets."""
+    try:
+        program, *arguments = (
+            Path(f"/proc/{pid}/cmdline").read_text(errors="replace").rstrip("\0").split("\0")
+        )
+    except OSError:
+        return "a process that has exited"
+    words = [Path(program.partition(" ")[0]).name.rstrip(":")]  # a title that the process has set may change
+    for argument in arguments[: _NAME_WORDS - 1]:
+        name = argument if "://" in argument else Path(argument).name
+        if (
+            not _PLAIN_WORD.fullmatch(name)
+            or name.isdecimal()
+            or (name.startswith("-") and name not in ("-m", "-jar"))
+        ):
+            break
+        words.append(name)
+    return " ".join(words)

@@ -1,0 +1,127 @@
+"""Samples what the servers show of a program: its listeners, its advisory locks, and the use of its tables."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+import psycopg
+
+from outlast.clock import now_ns
+from outlast.history._steady_state import PartKind
+from outlast.plugins.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
+from outlast.systems.base import Cluster, HasServers
+from outlast.timeout_scaling import scaled
+
+INTERVAL_S: Final = 1.0
+_TIMEOUT_S: Final = 2.0
+_LISTEN: Final = re.compile(r'(?:^|;)\s*LISTEN\s+"?([^\s";]{1,63})', re.IGNORECASE)
+_CHANGES: Final = ("insert", "update", "delete")
+
+_SESSIONS: Final = f"""
+SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE {WRITTEN_TIMELINE} END,
+       (SELECT json_object_agg(pid, CASE WHEN query ~* 'LISTEN' THEN query ELSE '' END)
+        FROM pg_stat_get_activity(NULL)),
+       ARRAY(SELECT concat_ws(' ', pid, CASE objsubid WHEN 1 THEN (classid::int8 << 32 | objid::int8)::text
+                                                      ELSE format('(%s, %s)', classid, objid) END)
+             FROM pg_locks WHERE locktype = 'advisory' AND granted)
+"""
+_TABLES: Final = """
+SELECT coalesce(pg_partition_root(relid), relid)::regclass::text,
+       sum(seq_scan + coalesce(idx_scan, 0))::int8, sum(n_tup_ins)::int8, sum(n_tup_upd)::int8, sum(n_tup_del)::int8
+FROM pg_stat_user_tables WHERE schemaname <> 'outlast' AND relname !~ '^outlast_' GROUP BY 1
+"""
+
+
+class HeldSample(NamedTuple):
+    """What the program held on the newest primary.
+
+    Attributes:
+        listeners: How many sessions have ever shown LISTEN as their last query. No view lists the listeners.
+        channels: Those of the sessions that showed it twice in a row. Any other could be missed after a fault.
+        locks: The keys of the advisory locks that were held in the previous sample too.
+    """
+
+    at_ns: int
+    listeners: int
+    channels: list[list[str]]
+    locks: list[str]
+
+
+@dataclass
+class _ServerState:
+    """What the previous samples on one connection have shown."""
+
+    counters: dict[str, list[int]] | None = None
+    queries: dict[str, str] = field(default_factory=dict)
+    listeners: dict[str, list[str]] = field(default_factory=dict)
+    locks: set[str] = field(default_factory=set)
+
+
+class ServerSampler:
+    """Run ``sample`` for each node.
+
+    Args:
+        is_programs: Tells the program's tables from those of the manager and of other workloads.
+    """
+
+    def __init__(self, cluster: Cluster, is_programs: Callable[[str], bool]) -> None:
+        assert isinstance(cluster, HasServers)
+        self._cluster = cluster
+        self._is_programs = is_programs
+        self._timeline = 1
+        self.held: list[HeldSample] = []
+        self.used_ns: defaultdict[tuple[PartKind, str], list[int]] = defaultdict(list)
+        """When each counter of a table had grown. PostgreSQL can publish that up to ten seconds late."""
+
+    async def sample(self, node: str) -> None:
+        """Sample a server until cancelled."""
+        database = self._cluster.spec.database
+        while True:
+            with contextlib.suppress(psycopg.Error, OSError):
+                connection = await self._cluster.connect(
+                    node, database=database, timeout_s=scaled(_TIMEOUT_S)
+                )
+                try:
+                    await self._sample_on(connection)
+                finally:
+                    await connection.close()
+            await asyncio.sleep(INTERVAL_S)
+
+    async def _sample_on(self, connection: Connection) -> None:
+        state, timeout_s = _ServerState(), scaled(_TIMEOUT_S)
+        connection.prepare_threshold = 1
+        while True:
+            ((timeline, queries, locks),) = await fetch_within(connection, _SESSIONS, timeout_s)
+            is_newest_primary = timeline >= self._timeline
+            if is_newest_primary:
+                self._timeline = timeline
+                self._note_held(state, queries, set(locks))
+            self._note_used(state, await fetch_within(connection, _TABLES, timeout_s), is_newest_primary)
+            await asyncio.sleep(INTERVAL_S)
+
+    def _note_held(self, state: _ServerState, queries: dict[str, str], locks: set[str]) -> None:
+        listeners = {pid: channels for pid, channels in state.listeners.items() if pid in queries}
+        for pid, query in queries.items():
+            if channels := _LISTEN.findall(query):
+                listeners[pid] = channels if state.queries.get(pid) == query else listeners.get(pid, [])
+        keys = sorted(lock.partition(" ")[2] for lock in locks & state.locks)
+        self.held.append(HeldSample(now_ns(), len(listeners), list(filter(None, listeners.values())), keys))
+        state.queries, state.listeners, state.locks = queries, listeners, locks
+
+    def _note_used(self, state: _ServerState, rows: list[tuple[Any, ...]], counts_writes: bool) -> None:
+        at_ns = now_ns()
+        counters = {table: list(counts) for table, *counts in rows if self._is_programs(table)}
+        for table, (reads, *writes) in counters.items() if state.counters is not None else ():
+            earlier_reads, *earlier_writes = (state.counters or {}).get(table, (0, 0, 0, 0))
+            if reads > earlier_reads:
+                self.used_ns[PartKind.READS, table].append(at_ns)
+            for change, count, earlier in zip(_CHANGES, writes, earlier_writes, strict=True):
+                if counts_writes and count > earlier:
+                    self.used_ns[PartKind.WRITES, f"{change} {table}"].append(at_ns)
+        state.counters = counters

@@ -1,0 +1,77 @@
+"""Lists the TCP connections of this network namespace, with the kernel's counters. Source: sock_diag(7), tcp(7)."""
+
+from __future__ import annotations
+
+import socket
+import struct
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+_NETLINK_SOCK_DIAG: Final = 4
+_BY_FAMILY, _ERROR, _DONE = 20, 2, 3
+_DUMP_REQUEST: Final = 0x301
+_ESTABLISHED, _SYN_SENT = 1, 2
+_INFO: Final = 2
+
+_HEADER: Final = struct.Struct("=IH10x")
+_SOCKET: Final = struct.Struct("=BB22x16s20xI4xI")
+"""Of inet_diag_msg: the family, the state, the peer's address, the bytes not yet acknowledged, and the inode."""
+_ATTRIBUTE: Final = struct.Struct("=HH")
+_TCP_INFO: Final = struct.Struct("=44xI4xI72xQ")
+"""Of tcp_info: the milliseconds since data was last sent and last received, and the bytes received."""
+
+
+class TcpConnection(NamedTuple):
+    """One connection.
+
+    Attributes:
+        received: The bytes so far.
+        is_waiting: Whether it is still connecting, or has sent data since it last received any.
+        is_unanswered: Whether the peer's kernel has yet to acknowledge that.
+    """
+
+    inode: int
+    peer: str
+    received: int
+    is_waiting: bool
+    is_unanswered: bool
+
+
+def tcp_connections() -> list[TcpConnection]:
+    """Return the connections that are open or opening. Raises OSError."""
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.settimeout(2)
+        # Java connects to an IPv4 address through an IPv6 socket.
+        messages = [*_dump(kernel, socket.AF_INET), *_dump(kernel, socket.AF_INET6)]
+    return [_connection(message) for message in messages]
+
+
+def _dump(kernel: socket.socket, family: int) -> Iterator[bytes]:
+    states = 1 << _ESTABLISHED | 1 << _SYN_SENT
+    request = struct.pack("=BBBxI48x", family, socket.IPPROTO_TCP, 1 << _INFO - 1, states)
+    kernel.send(struct.pack("=IHH8x", _HEADER.size + len(request), _BY_FAMILY, _DUMP_REQUEST) + request)
+    while True:
+        reply, at = kernel.recv(1 << 16), 0
+        while at < len(reply):
+            length, kind = _HEADER.unpack_from(reply, at)
+            if kind == _ERROR and family == socket.AF_INET:
+                raise OSError("the kernel lacks the module tcp_diag")
+            if kind in (_ERROR, _DONE):
+                return
+            yield reply[at + _HEADER.size : at + length]
+            at += length + 3 & ~3
+
+
+def _connection(message: bytes) -> TcpConnection:
+    family, state, address, unacknowledged, inode = _SOCKET.unpack_from(message)
+    peer = socket.inet_ntop(family, address[:4] if family == socket.AF_INET else address)
+    sent_ms = received_ms = received = 0
+    at = _SOCKET.size
+    while at < len(message):
+        length, kind = _ATTRIBUTE.unpack_from(message, at)
+        if kind == _INFO:
+            sent_ms, received_ms, received = _TCP_INFO.unpack_from(message, at + _ATTRIBUTE.size)
+        at += length + 3 & ~3
+    is_unanswered = state == _SYN_SENT or unacknowledged > 0
+    is_waiting = is_unanswered or sent_ms < received_ms
+    return TcpConnection(inode, peer.removeprefix("::ffff:"), received, is_waiting, is_unanswered)
