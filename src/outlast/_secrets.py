@@ -58,6 +58,10 @@ _SECRET_SHAPE: Final = re.compile(
     re.VERBOSE,
 )
 _OTHER_KEY: Final = re.compile(r"(?:ssl|tls|partition|primary|shard|sort)\w*key$", re.IGNORECASE)
+_PLAIN_HEADER: Final = re.compile(r"accept(-\w+)?|content-type|host|user-agent", re.IGNORECASE)
+_VARIABLE_ONLY: Final = re.compile(r"\$\w+|\$\{\w+\}")
+_REQUEST_SETTING: Final = re.compile(r"(?P<lead>^workload\b.*?\bheaders\b\W+).+", re.DOTALL)
+"""A ``--set`` argument from its headers on. A header can hold a secret under any name."""
 _LOGGED_SECRET: Final = re.compile(r"://|(?i:password[=: ]|secret\w*=|token=)")
 
 
@@ -88,7 +92,8 @@ def secrets_in(value: object, key: str = "") -> list[str]:
 
 def redacted_command(arguments: Iterable[str]) -> str:
     """Return a shell command line with its secrets hidden, so that it is safe to print and store."""
-    return shlex.join(redacted_value(list(arguments)))
+    hidden = [_REQUEST_SETTING.sub(rf"\g<lead>{HIDDEN}", argument) for argument in arguments]
+    return shlex.join(redacted_value(hidden))
 
 
 def redacted_log(text: str, secrets: Iterable[str]) -> str:
@@ -130,6 +135,8 @@ class _Redactor:
         self.found: list[str] = []
 
     def value(self, value: object, key: str = "") -> object:
+        if isinstance(value, Mapping) and key == "headers":
+            return {name: self._header(str(name), item) for name, item in value.items()}
         if isinstance(value, Mapping):
             return {name: self.value(item, str(name)) for name, item in value.items()}
         if isinstance(value, list | tuple):  # in an argument list, an option is the key of the next item
@@ -147,6 +154,12 @@ class _Redactor:
             self.found.append(str(value))
             return HIDDEN
         return self.text(value) if isinstance(value, str) else value
+
+    def _header(self, name: str, value: object) -> object:
+        if _PLAIN_HEADER.fullmatch(name) or _VARIABLE_ONLY.fullmatch(str(value)):
+            return value
+        self.found.append(str(value))
+        return HIDDEN
 
     def text(self, text: str) -> str:
         # A short secret such as "password" can be part of a setting's name, so it is hidden last.

@@ -84,6 +84,7 @@ class ProgramRecord:
         connection: What Outlast added to its connection settings.
         last_lines: The end of its output.
         steady_state: None on an attached cluster, and in runs of earlier releases.
+        requests: The name of each HTTP request that Outlast kept sending to it.
     """
 
     workload: str
@@ -102,3 +103,4 @@ class ProgramRecord:
     connection: str = ""
     last_lines: tuple[str, ...] = ()
     steady_state: SteadyState | None = None
+    requests: tuple[str, ...] = ()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -10,6 +10,7 @@ import numpy as np
 
 from outlast.checkers._programs.downtime import RECOVERED_AFTER, RECOVERY
 from outlast.checkers._programs.losses import CommitCounts, listed
+from outlast.history._http import RequestCounts, requests_to
 from outlast.history._programs import OUTPUT_FILE, ProgramRecord, commit_function
 from outlast.history.documents import Documented
 from outlast.history.history import History
@@ -31,6 +32,7 @@ class ProgramReport(Documented):
     connection: str
     output: str
     started_late: tuple[str, ...] = ()
+    http: tuple[RequestCounts, ...] = ()
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -53,12 +55,15 @@ class ProgramReport(Documented):
             "; ".join(record.connection for record in history.programs),
             str(store / OUTPUT_FILE),
             tuple(table for record in history.programs for table in _started_late(history, record)),
+            tuple(counted for record in history.programs for counted in _request_counts(history, record)),
         )
 
     @property
     def notes(self) -> list[tuple[str, str]]:
         """Notes that qualify the figures, as (label, text) pairs."""
-        notes = [("Not checked", joined(self.unchecked))] if self.unchecked else []
+        notes = [("HTTP", f"{counted.request}: {counted.text}") for counted in self.http]
+        if self.unchecked:
+            notes.append(("Not checked", joined(self.unchecked)))
         if self.started_late:
             notes.append(
                 (
@@ -67,6 +72,12 @@ class ProgramReport(Documented):
                 )
             )
         return [*notes, ("Client settings", self.connection)]
+
+
+def _request_counts(history: History, record: ProgramRecord) -> Iterator[RequestCounts]:
+    for key, label in enumerate(record.requests):
+        sent = requests_to(history.ops, record.workload, key)
+        yield RequestCounts.of(label, history.ops, sent[history.ops.invoke_ns[sent] >= history.start_ns])
 
 
 def _started_late(history: History, record: ProgramRecord) -> list[str]:

@@ -73,10 +73,15 @@ class Lines:
         self.prose(text, style, self.label(label))
 
     def command(self, label: str, text: str) -> None:
-        """Add a command, a path or a quotation after a label, unwrapped. Empty text adds nothing."""
-        for row in filter(None, map(str.rstrip, text.split("\n"))):
-            self.line(self.label(label), (row, ""))
-            label = ""
+        """Add a command or a path after a label, unwrapped. Empty text adds nothing.
+
+        Further lines are not indented, because a line break may be inside a quoted argument.
+        """
+        first, *others = text.split("\n")
+        if text:
+            self.line(self.label(label), (first, ""))
+        for row in others:
+            self.line((row, ""))
 
     def heading(self, text: str) -> None:
         """Add an empty line and a heading."""

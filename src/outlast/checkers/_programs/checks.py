@@ -12,11 +12,11 @@ from outlast.checkers.durability.checks import CHECKS as DURABILITY
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from outlast.checkers._programs import downtime, losses
+    from outlast.checkers._programs import downtime, http_downtime, losses
     from outlast.checkers.base import Checker
     from outlast.checkers.definition import Terms
 else:
-    downtime, losses = OnDemand.each(__package__, "downtime losses")
+    downtime, http_downtime, losses = OnDemand.each(__package__, "downtime http_downtime losses")
 
 
 def _for_programs(name: str, make: Callable[[Terms], Checker]) -> CheckDefinition:
@@ -47,12 +47,15 @@ CHECKS: Final = (
     ),
     _for_programs(
         "outage",
-        lambda terms: downtime.ProgramOutage(
+        lambda terms: http_downtime.WithHttp(
+            downtime.ProgramOutage(
+                terms.workload,
+                terms.outage_s(),
+                lasting=False,
+                required="outage_s" in terms.drill.checks,
+                per_fault=terms.drill.outage_per_fault,
+            ),
             terms.workload,
-            terms.outage_s(),
-            lasting=False,
-            required="outage_s" in terms.drill.checks,
-            per_fault=terms.drill.outage_per_fault,
         ),
     ),
     CheckDefinition(

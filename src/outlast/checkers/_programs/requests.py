@@ -39,7 +39,7 @@ class OnProgram:
         function = self.workload
         if not history.ops.f_is(function).any():
             if definition_of(self.name).slowed in (Slowed.SHARE, Slowed.ERRORS):
-                summary = f"{self.name} counts failed operations, so the program must print the line protocol"
+                summary = f"{self.name} counts failed operations, so it needs --http or the line protocol"
                 return Finding(self.name, Verdict.UNKNOWN, summary)
             function = commit_function(function)
         return OnRequests(self.checker, Requests((function,))).check(history, deadline)

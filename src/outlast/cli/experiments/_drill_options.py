@@ -28,6 +28,7 @@ class DrillOptions(RunOptions):
     tap: bool = False
     setup: tuple[str, ...] = ()
     html_file: str | None = None
+    http: tuple[str, ...] = ()
 
     @property
     def is_for_people(self) -> bool:

@@ -6,6 +6,7 @@ import json
 import shutil
 from collections.abc import Sequence
 
+from outlast.cli._http_option import HTTP_KEY
 from outlast.config.loader import drill_document
 from outlast.config.overrides import parse_override
 from outlast.errors import ConfigError
@@ -13,7 +14,11 @@ from outlast.run.manual_drill import BY_HAND
 
 
 def with_program(
-    name: str, program: Sequence[str], setup: Sequence[str], overrides: Sequence[str]
+    name: str,
+    program: Sequence[str],
+    setup: Sequence[str],
+    overrides: Sequence[str],
+    http: Sequence[str] = (),
 ) -> list[str]:
     """Add the overrides that make a drill run the user's program. Raises ConfigError if ``--set`` conflicts."""
     if not program:
@@ -34,11 +39,13 @@ def with_program(
     settings["workload.command.argv"] = list(program)
     if setup:
         settings["workload.command.setup"] = [["sh", "-c", command] for command in setup]
+    if http:
+        settings[HTTP_KEY] = list(http)
     for override in map(parse_override, overrides):
         key = ".".join(override.path[:3])
         if key in ("workload", "workload.command", *settings):
             raise ConfigError(
-                "would replace the program after --, or its --setup",
+                "would replace the program after --, its --setup or its --http",
                 key=f"--set {key}",
                 hint="set single parameters, as in --set workload.command.restart=true",
             )

@@ -13,6 +13,7 @@ import click
 
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
+from outlast.cli._http_option import HTTP_KEY, http_option
 from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments._drill_options import DrillOptions as DrillOptions
@@ -135,6 +136,7 @@ def _receive_files(_context: click.Context, _option: click.Parameter, file: str 
         metavar="COMMAND",
         help="Shell command to run before PROGRAM, such as a migration. Can be repeated.",
     ),
+    http_option,
     profile_option,
     runtime_option,
     image_option,
@@ -185,6 +187,9 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     inputs = [name for name in (*names, options.system or "") if os.path.lexists(name)]
     check_outputs(inputs, options.html_file, options.junit_file)
     program = _given_program()
+    if options.http and not program:
+        hint = f"add -- PROGRAM [ARGS…] at the end, or set {HTTP_KEY} in the drill file"
+        raise ConfigError("requires a program", key="--http", hint=hint)
     if (program or options.setup) and any(name == ALERTS or format_of(name) for name in names):
         raise ConfigError(f"the {ALERTS} drill and test specifications cannot run your program")
     if suffix := next(filter(None, map(format_of, names)), None):
@@ -200,11 +205,15 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
         return await _alerts(options, for_cluster)
     if options.rules_file is not None:
         raise ConfigError(f"can be used only with the {ALERTS} drill", key="--alerts")
-    planned = [plan(name, options, with_program(name, program, options.setup, overrides)) for name in names]
+    planned = [
+        plan(name, options, with_program(name, program, options.setup, overrides, options.http))
+        for name in names
+    ]
     reports, stores = [], []
     for name, (ready, spec) in zip(names, planned, strict=True):
         replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
         if program:
+            replay += given(*(("--http", url) for url in options.http))
             replay += [*given(*(("--setup", command) for command in options.setup)), "--", *program]
         with Reporter(f"drill {ready.drill.name}") as progress:
             result = await _run(ready, spec, options.request(replay, progress, overrides), progress)
@@ -283,7 +292,7 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
         planned, _spec = plan(
             name,
             replace(options, lab=cluster.lab.name),
-            with_program(name, _given_program(), options.setup, overrides),
+            with_program(name, _given_program(), options.setup, overrides, options.http),
         )
         lines += await dry_run(cluster, planned.plan, options.seed)
     if options.as_json:

@@ -15,6 +15,7 @@ from urllib.parse import quote, urlencode
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.errors import ConfigError
+from outlast.plugins.postgres._application.http_settings import NUMBER_VARIABLE
 from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres.clients.own_program import environment
 from outlast.workloads.config import WorkerConfig
@@ -77,6 +78,13 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
                 f"the variable {unknown[0]} is not set",
                 key=f"workload.{workload}.env.{name}",
                 hint=f"Outlast provides {', '.join(_PROVIDED)}; write $$ for a dollar sign",
+            )
+    for index, request in enumerate(settings.http):
+        if set(request.variables).difference(_PROVIDED, os.environ, settings.env, [NUMBER_VARIABLE]):
+            raise ConfigError(  # without its name, which may be the end of a password
+                "a $NAME in its headers or its body is not a variable that is set",
+                key=f"workload.{workload}.http[{index}]",
+                hint="export the variable, or write $$ for a dollar sign",
             )
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from outlast.history._http import http_ops
 from outlast.history._programs import UNCERTAIN, ProgramRecord, commit_function
 from outlast.history.history import History
 from outlast.history.op import Mask, Ops, Outcome, event_positions
@@ -19,8 +20,13 @@ from outlast.workloads.config import WorkerConfig
 
 
 def attempts(ops: Ops, config: WorkerConfig) -> Mask:
-    """Return the operations that began with an ``invoke`` line."""
+    """Return the operations that began with an ``invoke`` line, and the HTTP requests."""
     return ops.f_is(config.workload) & ((ops.process - config.first_process) % CLIENTS < OPEN_MAX)
+
+
+def own_attempts(ops: Ops, config: WorkerConfig) -> Mask:
+    """Return the attempts that the program reported itself."""
+    return attempts(ops, config) & ~http_ops(ops, config.workload)
 
 
 def with_commits(
@@ -40,7 +46,7 @@ def with_commits(
         written: key for key, written in enumerate(dict.fromkeys(transaction.written for transaction in own))
     }
     kept, invoked = ~ops.f_is(function), attempts(ops, config)
-    reports = bool(invoked.any()) or record.reports_in_batches
+    reports = bool(own_attempts(ops, config).any()) or record.reports_in_batches
     if invoked.any() or (
         not reports and sum(transaction.began_ns > history.start_ns for transaction in own) > 1
     ):

@@ -21,16 +21,24 @@ from outlast._secrets import redacted_log
 from outlast.checkers.causes.symptoms import first_fault_ns
 from outlast.clock import now_ns
 from outlast.clusters.health import wait_until_whole
+from outlast.history._http import last_steady_ns
 from outlast.history._programs import OUTPUT_FILE, IdComparison, ProgramRecord
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.reading import read_recent, recordings
 from outlast.history.wording import joined
 from outlast.hosts.base import Program
-from outlast.plugins.postgres._application import environment, private_directory, sql_checks, worker
+from outlast.plugins.postgres._application import (
+    environment,
+    http_settings,
+    http_start,
+    private_directory,
+    sql_checks,
+    worker,
+)
 from outlast.plugins.postgres._application.activity import ActivityWatch
 from outlast.plugins.postgres._application.primary_name import PrimaryName
-from outlast.plugins.postgres._application.recorded import attempts, with_commits
+from outlast.plugins.postgres._application.recorded import attempts, own_attempts, with_commits
 from outlast.plugins.postgres._application.settings import ProgramSettings
 from outlast.plugins.postgres._application.tables import Tables
 from outlast.plugins.postgres._application.watch import CommitWatch, Measured
@@ -80,6 +88,7 @@ class ProgramSession:
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
+        self._secrets += http_settings.secrets(settings.http, self._variables)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
         application = worker.Application(
             env=self._variables,
@@ -91,6 +100,9 @@ class ProgramSession:
             runtime=self._cluster.lab.runtime if is_lab else "",
             silent_addresses=[node.address for node in self._cluster.spec.nodes if settings.unassisted],
             private_directory=settings.private_directory,
+            http=[list(request) for request in settings.http],
+            http_rate_per_s=settings.http_rate,
+            http_timeout_s=settings.http_timeout,
         )
         self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
 
@@ -111,6 +123,8 @@ class ProgramSession:
         primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
         if self._watch:
             self._name.follow(primary)
+        else:
+            http_start.check_ports_free(self._settings.http)
         if self._settings.setup:
             await self._set_up()
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
@@ -146,7 +160,8 @@ class ProgramSession:
             ends = np.flatnonzero(ops.f_is(ENDED)).tolist()
             has_ended = len(ends) > len(self._settings.processes)
             is_connected = watch is None or watch.sampler.has_seen_session
-            if (
+            unready = http_start.unready(ops, self._config.workload, self._settings.http)
+            if not unready and (
                 len(moments) > 1
                 or self._reported_ns(ops)
                 or (first_fault_s is None and (is_connected or ends))
@@ -157,6 +172,11 @@ class ProgramSession:
                 return
             if (failure := _first_failure(ops)) or has_ended:
                 raise self._exited_early(failure)
+            if unready and unready.is_final:
+                raise self._not_started(unready.reason)
+            if unready and now_ns() > deadline:
+                limit = f"{timeout_s:.0f} s (workload.{self._config.workload}.start_timeout)"
+                raise self._not_started(f"after {limit}, {unready.reason}")
             if now_ns() > deadline:
                 what = (
                     "stopped after its first commit, and made no other"
@@ -191,6 +211,10 @@ class ProgramSession:
     def last_ack_ns(self) -> int:
         """Return when all parts of the program were last seen working. One that has exited is not waited for."""
         ops = self._recent_ops()
+        urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
+        return min([self._last_work_ns(ops), *urls_ns])
+
+    def _last_work_ns(self, ops: Ops) -> int:
         if ops.f_is(ENDED).sum() > len(self._settings.processes):
             return now_ns()
         worked_ns = self._reported_ns(ops)
@@ -227,7 +251,7 @@ class ProgramSession:
         )
 
     def _reported_ns(self, ops: Ops) -> int:
-        reported = attempts(ops, self._config)
+        reported = own_attempts(ops, self._config)
         reported = reported if reported.any() else ops.f_is(self._config.workload)
         return int(ops.complete_ns[reported & ops.outcome_is(Outcome.OK)].max(initial=0))
 
@@ -290,6 +314,7 @@ class ProgramSession:
             connection=self._connection(),
             last_lines=tuple(self._last_lines()),
             steady_state=self._activity.recorded(first_fault_ns(history)) if self._activity else None,
+            requests=http_settings.labels(settings.http),
         )
         if history.final is not None:
             cluster, node = self._cluster, history.final.primary
@@ -311,7 +336,7 @@ class ProgramSession:
         if pattern := self._settings.acked_ids:
             ids = [found for text in self._output() for found in re.findall(pattern, text, re.MULTILINE)]
         else:
-            ids = ops.value[attempts(ops, self._config) & ops.outcome_is(Outcome.OK)].tolist()
+            ids = ops.value[own_attempts(ops, self._config) & ops.outcome_is(Outcome.OK)].tolist()
         return list(dict.fromkeys(map(str, ids)))
 
     def _unchecked(self) -> Iterator[str]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from outlast.errors import ConfigError
+from outlast.plugins.postgres._application import http_settings
 from outlast.workloads.parameters import Parameter, parse_all
 
 Command = tuple[str, ...]
@@ -120,6 +121,7 @@ COMMAND: Final = (
     Parameter(
         "private_directory", "bool", None, "discard what the program writes to its directory, after the run"
     ),
+    *http_settings.PARAMETERS,
     *SHARED,
     Parameter(
         "acked_ids",
@@ -154,6 +156,9 @@ class ProgramSettings:
     unassisted: bool = False
     private_directory: bool = False
     env: Mapping[str, str] = field(default_factory=dict)
+    http: Sequence[http_settings.Request] = ()
+    http_rate: float = 0
+    http_timeout: float = http_settings.TIMEOUT_S
     setup: Sequence[Command] = ()
     start_timeout: float | None = None
     learn: float | None = None
@@ -185,6 +190,12 @@ class ProgramSettings:
                 raise ConfigError("must have exactly one group, which matches the ID", key=key, hint=hint)
             if not settings.stored_ids:
                 raise ConfigError("requires stored_ids, the query to compare these IDs with", key=key)
+        if settings.http:
+            per_s = http_settings.rate_per_s(settings.http, settings.http_rate, settings.http_timeout)
+            return replace(settings, http_rate=per_s)
+        for name in ("http_rate", "http_timeout"):
+            if name in given:
+                raise ConfigError("requires http, the requests to send", key=f"workload.{workload}.{name}")
         return settings
 
     @property

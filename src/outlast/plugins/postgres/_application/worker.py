@@ -16,15 +16,18 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
-from typing import Final, TypedDict
+from typing import Any, Final, TypedDict
 
 from outlast.hosts.agent import syscalls
 from outlast.net.rtnetlink import RtNetlink
 from outlast.net.ruleset import hardware_address
 from outlast.plugins.postgres._application import private_directory
+from outlast.plugins.postgres._application.http_client import HttpClient, is_listening
+from outlast.plugins.postgres._application.http_settings import Request
 from outlast.plugins.postgres._application.process_samples import sampling_processes
 from outlast.plugins.postgres.clients._connection_probe import probing_connections
 from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
@@ -50,6 +53,9 @@ class Application(TypedDict):
     runtime: str
     silent_addresses: list[str]
     private_directory: bool
+    http: list[list[Any]]
+    http_rate_per_s: float
+    http_timeout_s: float
 
 
 def _copy_hosts() -> None:
@@ -100,10 +106,28 @@ def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
     return 0
 
 
-def _is_listening(port: int) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection(("localhost", port), POLL_S):
-        return True
-    return False
+@contextlib.contextmanager
+def _sending_requests(config: WorkerConfig, application: Application, env: dict[str, str]) -> Iterator[None]:
+    """Send the drill's HTTP requests during the block. They are recorded like those of one more process."""
+    if not application["http"]:
+        yield
+        return
+    index = 1 + len(application["processes"])
+    client = HttpClient(
+        replace(config, name=f"{config.name}-{index}", first_process=config.first_process + index * CLIENTS),
+        [Request(*fields) for fields in application["http"]],
+        application["http_rate_per_s"],
+        application["http_timeout_s"],
+        env,
+    )
+    with ThreadPoolExecutor(1) as thread:
+        sending = thread.submit(client.run)
+        try:
+            yield
+        finally:
+            client.stop()
+    if error := sending.exception():
+        print(f"outlast: could not send requests: {error!r}", flush=True)
 
 
 def _run(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> None:
@@ -134,16 +158,17 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
         running = [threads.submit(worker.run) for worker in workers[1:]]
         if port := application["wait_for_port"]:
             print(f"outlast: waiting for port {port}", flush=True)
-            while not stopped.is_set() and not _is_listening(port):
+            while not stopped.is_set() and not is_listening(("localhost", port)):
                 time.sleep(POLL_S)
         if not stopped.is_set():
             running.append(threads.submit(workers[0].run))
-            # This polls, because a signal that another thread receives does not wake this one.
+            # These poll, because a signal that another thread receives does not wake this one.
+            with _sending_requests(config, application, env):
+                while not stopped.is_set() and not drain.exists():
+                    time.sleep(POLL_S)
+            workers[0].stop()
             while not stopped.is_set():
                 time.sleep(POLL_S)
-                if drain.exists():
-                    workers[0].stop()
-            workers[0].stop()
             wait(running[-1:])
         for worker in workers:
             worker.stop()

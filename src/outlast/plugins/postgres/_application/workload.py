@@ -72,7 +72,7 @@ class ApplicationWorkload(ProgramWorkload):
         if not await _is_visible(context.host, argv):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         settings = self._settings(spec.params)
-        clients = CLIENTS * (1 + len(settings.processes))
+        clients = CLIENTS * (1 + len(settings.processes) + bool(settings.http))
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
         if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:
             config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))

@@ -1,0 +1,152 @@
+"""The downtime of a web service: each URL is down from its first failure until it succeeds steadily again."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+import numpy as np
+
+from outlast.checkers._programs.requests import record_of
+from outlast.checkers.availability.outage import availability
+from outlast.checkers.base import Checker, Finding, Verdict, worst
+from outlast.history._http import (
+    STREAK_MIN,
+    RequestCounts,
+    finished,
+    http_ops,
+    is_steady,
+    requests_to,
+    streaks,
+)
+from outlast.history._programs import HEADLINE, commit_function
+from outlast.history.history import History
+from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
+from outlast.units import NS_PER_S
+
+_LUCK_FACTOR: Final = 3
+"""A streak that was cut short must be this many times as long as any earlier one in the same outage."""
+_NOTICEABLE_NS: Final = 3 * NS_PER_S
+"""Several requests go to each URL in this time, so a service cannot hide an outage of this length."""
+
+
+@dataclass(frozen=True, slots=True)
+class WithHttp:
+    """Runs a program's downtime check once for each URL, and returns the worst finding.
+
+    Each time, the check sees only that URL's requests, and only steady successes count. Otherwise a health check
+    would hide a broken page, and one sound worker would hide three that hang.
+    """
+
+    checker: Checker
+    workload: str
+
+    @property
+    def name(self) -> str:
+        """The inner checker's name."""
+        return self.checker.name
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the inner checker's finding if no requests were sent."""
+        labels, ops = record_of(history, self.workload).requests, history.ops
+        if not labels:
+            return self.checker.check(history, deadline)
+        findings = [self._of_url(history, key, label, deadline) for key, label in enumerate(labels)]
+        is_reported = ops.f_is(self.workload) & ~http_ops(ops, self.workload)
+        if is_reported.any():
+            findings.append(self.checker.check(self._seeing(history, is_reported), deadline))
+        verdict = worst(finding.verdict for finding in findings)
+        finding = max(findings, key=lambda finding: (finding.verdict is verdict, _seconds(finding)))
+        if verdict is Verdict.PASS and not is_reported.any() and self._ignored_the_database(history):
+            summary = (
+                "no request failed, waited or committed anything while the cluster was down, so the URLs may not "
+                "use the primary; give one that does"
+            )
+            return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
+        return _with_details(finding, availability=availability(history, self.workload, lasting=False))
+
+    def _of_url(self, history: History, key: int, label: str, deadline: int) -> Finding:
+        ops = history.ops
+        sent = requests_to(ops, self.workload, key)
+        if history.end_ns - int(ops.invoke_ns[sent].max(initial=0)) > _NOTICEABLE_NS:
+            summary = f"Outlast stopped sending {label} before the workload ended; see the program's output"
+            return Finding(self.name, Verdict.INVALID, summary)
+        is_seen = np.zeros(len(ops), np.bool_)
+        is_seen[sent] = True
+        is_seen[_lucky_successes(history, sent)] = False
+        finding = self.checker.check(self._seeing(history, is_seen), deadline)
+        details = finding.evidence[0].details if finding.evidence else {}
+        if finding.verdict is Verdict.PASS or "from_s" not in details:
+            return finding
+        start_ns, end_ns = (
+            history.start_ns + int(float(str(details[name])) * NS_PER_S) for name in ("from_s", "until_s")
+        )
+        sent_ns = ops.invoke_ns[sent]
+        during = RequestCounts.of(label, ops, sent[(sent_ns > start_ns) & (ops.complete_ns[sent] < end_ns)])
+        if not during.failed:
+            return finding
+        finding = replace(finding, summary=f"{finding.summary}; {label}: {during.text}")
+        fault_ns = min((fault.started_ns for fault in history.faults), default=0)
+        before = RequestCounts.of(
+            label, ops, sent[(sent_ns >= history.start_ns) & (ops.complete_ns[sent] < fault_ns)]
+        )
+        if finding.verdict is Verdict.FAIL and _failed_share(during) <= _LUCK_FACTOR * _failed_share(before):
+            summary = f"{label} was not steady before the fault either, when {before.text}; afterwards, {during.text}"
+            return Finding(finding.name, Verdict.UNKNOWN, summary, limit=finding.limit)
+        if HEADLINE in details:
+            finding = _with_details(finding, **{HEADLINE: f"{details[HEADLINE]} For {label}, {during.text}."})
+        return finding
+
+    def _seeing(self, history: History, is_seen: Mask) -> History:
+        """Return the history without the program's other operations. Its commits stay."""
+        ops = history.ops
+        is_hidden = ops.f_is(self.workload) & ~is_seen
+        return replace(history, ops=replace(ops, value=np.where(is_hidden, NONE, ops.value)))
+
+    def _ignored_the_database(self, history: History) -> bool:
+        ops = history.ops
+        is_sent = http_ops(ops, self.workload) & (ops.invoke_ns >= history.start_ns)
+        answered = finished(ops, np.flatnonzero(is_sent))
+        is_quick = ops.complete_ns[answered] - ops.invoke_ns[answered] < NS_PER_S
+        is_undisturbed = bool((ops.outcome_is(Outcome.OK)[answered] & is_quick).all())
+        has_committed = (ops.f_is(commit_function(self.workload)) & (ops.invoke_ns >= history.start_ns)).any()
+        pauses_ns = np.diff(record_of(history, self.workload).writable_ns)
+        return is_undisturbed and not has_committed and bool((pauses_ns > _NOTICEABLE_NS).any())
+
+
+def _lucky_successes(history: History, sent: I64) -> I64:
+    """Return the successes after the first fault that do not show that a URL had recovered."""
+    ops, faults_ns = history.ops, [fault.started_ns for fault in history.faults]
+    answered = finished(ops, sent)
+    is_proof = np.zeros(len(ops), np.bool_)
+    luckiest = 0
+    for streak in streaks(ops, answered):
+        following = answered[answered > streak[-1]][:1]
+        start_ns, broken_ns = (
+            int(ops.invoke_ns[streak[0]]),
+            int(ops.complete_ns[following].min(initial=NEVER)),
+        )
+        is_cut_short = not len(following) or any(start_ns < at_ns < broken_ns for at_ns in faults_ns)
+        is_promising = is_cut_short and len(streak) >= max(STREAK_MIN, _LUCK_FACTOR * luckiest)
+        if start_ns < min(faults_ns, default=history.start_ns) or is_steady(ops, streak) or is_promising:
+            is_proof[streak], luckiest = True, 0
+        else:
+            luckiest = max(luckiest, len(streak))
+    if len(answered) and is_proof[answered[-1]]:  # a slow request at the very end does not begin an outage
+        is_proof[sent[len(answered) :]] = True
+    return sent[ops.outcome_is(Outcome.OK)[sent] & ~is_proof[sent]]
+
+
+def _failed_share(counts: RequestCounts) -> float:
+    return counts.failed / max(1, counts.failed + counts.succeeded)
+
+
+def _seconds(finding: Finding) -> float:
+    return finding.value if isinstance(finding.value, int | float) else 0
+
+
+def _with_details(finding: Finding, **details: str | float) -> Finding:
+    if not finding.evidence:
+        return finding
+    first, *rest = finding.evidence
+    return replace(finding, evidence=(replace(first, details={**first.details, **details}), *rest))

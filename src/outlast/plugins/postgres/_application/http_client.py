@@ -1,0 +1,196 @@
+"""Sends HTTP requests to a user's program, and records each as an operation of that program.
+
+Requests go out at a steady rate on new connections, whether or not earlier ones have been answered. A client that
+waited would stop asking just when the service hangs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import queue
+import socket
+import threading
+from collections.abc import Mapping, Sequence
+from http.client import HTTPConnection, HTTPException, IncompleteRead
+from pathlib import Path
+from string import Template
+from typing import Final
+from urllib.parse import urlsplit
+
+from outlast.clock import now_ns
+from outlast.history._http import TIMEOUT
+from outlast.history.op import ABANDONED, Outcome
+from outlast.history.recorder import Recorder
+from outlast.plugins.postgres._application.http_settings import NUMBER_VARIABLE, Request, map_texts
+from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX
+from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S
+from outlast.units import NS_PER_S
+from outlast.workloads.config import WorkerConfig
+
+_FINISH_NS: Final = NS_PER_S
+"""How long the requests that are in flight may still take when the workload ends."""
+_CHUNK_BYTES: Final = 1 << 16
+_FORM_REDIRECTS: Final = (302, 303)
+
+
+def is_listening(address: tuple[str, int]) -> bool:
+    """Return whether a port accepts connections."""
+    with contextlib.suppress(OSError), socket.create_connection(address, POLL_S):
+        return True
+    return False
+
+
+class _Exchange:
+    """One request and its response. ``run`` and ``cancel`` are called from different threads."""
+
+    def __init__(self, request: Request, variables: Mapping[str, str], timeout_s: float) -> None:
+        self._request = request
+        self._variables = variables
+        self._connection = HTTPConnection(*request.address, timeout=timeout_s)
+        self._socket: socket.socket | None = None
+        self.sent_ns = now_ns()
+        self.deadline_ns = self.sent_ns + int(timeout_s * NS_PER_S)
+
+    def run(self) -> tuple[Outcome, str]:
+        """Return the outcome and the error. The error quotes nothing that was sent or received."""
+        try:
+            status = self._status()
+        except TimeoutError:
+            return Outcome.INFO, TIMEOUT
+        except ConnectionRefusedError:
+            return Outcome.FAIL, "connection refused"
+        except (ConnectionError, IncompleteRead):
+            return Outcome.INFO, "connection reset"
+        except HTTPException:
+            return Outcome.INFO, "invalid response"
+        except OSError as error:
+            return Outcome.INFO, error.strerror or type(error).__name__
+        except ValueError:
+            return Outcome.FAIL, "a variable made a header invalid"
+        finally:
+            self._connection.close()
+        # A redirect of a GET, as to a login page or to a URL with a slash, has not reached the database.
+        is_accepted_form = status in _FORM_REDIRECTS and self._request.method not in ("GET", "HEAD")
+        if 200 <= status < 300 or is_accepted_form:
+            return Outcome.OK, ""
+        return Outcome.INFO if status >= 500 else Outcome.FAIL, f"HTTP {status}"
+
+    def cancel(self) -> None:
+        """Hang up, so that a response that arrives slowly does not keep its thread."""
+        if self._socket:
+            with contextlib.suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+
+    def _status(self) -> int:
+        request, parts = self._request, urlsplit(self._request.url)
+        headers, body = map_texts(
+            [request.headers, request.body], lambda text: Template(text).safe_substitute(self._variables)
+        )
+        if isinstance(body, dict | list):
+            body = json.dumps(body)
+            if "content-type" not in map(str.lower, headers):
+                headers["Content-Type"] = "application/json"
+        target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+        self._connection.connect()
+        self._socket = self._connection.sock
+        self._connection.request(
+            request.method,
+            target,
+            None if body is None else body.encode(),
+            {**headers, "Connection": "close"},
+        )
+        with self._connection.getresponse() as response:
+            while response.read(_CHUNK_BYTES):
+                pass
+            if response.length:  # read() with a size does not report a body that was cut short
+                raise IncompleteRead(b"")
+            return response.status
+
+
+class HttpClient:
+    """Sends the requests in turn, from the time when their ports are open until ``stop``.
+
+    Args:
+        config: Names the recording and its first process.
+        rate_per_s: The rate for each request.
+        variables: The values for ``$NAME`` in headers and bodies.
+    """
+
+    def __init__(
+        self,
+        config: WorkerConfig,
+        requests: Sequence[Request],
+        rate_per_s: float,
+        timeout_s: float,
+        variables: Mapping[str, str],
+    ) -> None:
+        self._requests = requests
+        self._interval_ns = int(NS_PER_S / (rate_per_s * len(requests)))
+        self._timeout_s = timeout_s
+        self._variables = variables
+        self._recorder = Recorder(
+            Path(config.ops_folder, config.name), clients=CLIENTS, first_process=config.first_process
+        )
+        self._function = self._recorder.function(config.workload)
+        self._stopped = threading.Event()
+        self._waiting: dict[_Exchange, int] = {}
+        """The recorder's client for each request in flight."""
+        self._free = list(range(OPEN_MAX))
+        self._answers: queue.SimpleQueue[tuple[_Exchange, Outcome, str, int]] = queue.SimpleQueue()
+
+    def stop(self) -> None:
+        """Send no more requests."""
+        self._stopped.set()
+
+    def run(self) -> None:
+        """Send and record requests until ``stop``."""
+        with self._recorder:
+            for address in {request.address for request in self._requests}:
+                while not self._stopped.is_set() and not is_listening(address):
+                    self._stopped.wait(POLL_S)
+            due_ns = now_ns()
+            for number in itertools.count(1):
+                if self._stopped.is_set():
+                    break
+                self._send(number)
+                due_ns = max(
+                    due_ns + self._interval_ns, now_ns()
+                )  # Outlast's own delay must not cause a burst
+                self._collect(due_ns)
+                while now_ns() < due_ns:
+                    self._collect(due_ns)
+            end_ns = now_ns() + _FINISH_NS
+            while self._waiting and now_ns() < end_ns:
+                self._collect(end_ns)
+            for exchange in list(self._waiting):
+                exchange.cancel()
+                self._complete(exchange, Outcome.INFO, ABANDONED, now_ns())
+
+    def _send(self, number: int) -> None:
+        key = (number - 1) % len(self._requests)
+        variables = {**self._variables, NUMBER_VARIABLE: str(number)}
+        exchange = _Exchange(self._requests[key], variables, self._timeout_s)
+        self._waiting[exchange] = client = self._free.pop()
+        self._recorder.invoke(client, self._function, number, exchange.sent_ns, key)
+        threading.Thread(
+            target=lambda: self._answers.put((exchange, *exchange.run(), now_ns())), daemon=True
+        ).start()
+
+    def _collect(self, until_ns: int) -> None:
+        """Wait for an answer until this time at most, and record all answers and timeouts."""
+        until_ns = min([until_ns, *(exchange.deadline_ns for exchange in self._waiting)])
+        with contextlib.suppress(queue.Empty):
+            self._complete(*self._answers.get(timeout=max(0, until_ns - now_ns()) / NS_PER_S))
+            while True:
+                self._complete(*self._answers.get_nowait())
+        at_ns = now_ns()
+        for exchange in [exchange for exchange in self._waiting if exchange.deadline_ns <= at_ns]:
+            exchange.cancel()
+            self._complete(exchange, Outcome.INFO, TIMEOUT, at_ns)
+
+    def _complete(self, exchange: _Exchange, outcome: Outcome, error: str, at_ns: int) -> None:
+        if (client := self._waiting.pop(exchange, None)) is not None:  # otherwise it has timed out already
+            self._recorder.complete(client, self._recorder.tag(outcome, error=error), 0, at_ns)
+            self._free.append(client)

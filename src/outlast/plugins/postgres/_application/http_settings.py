@@ -1,0 +1,184 @@
+"""The settings of the HTTP requests that Outlast sends to a user's program."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Callable, Mapping, Sequence
+from string import Template
+from typing import Any, Final, NamedTuple
+from urllib.parse import urlsplit
+
+from outlast._secrets import secrets_in
+from outlast.errors import ConfigError
+from outlast.units import parse_rate_per_s
+from outlast.workloads.parameters import Parameter
+
+NUMBER_VARIABLE: Final = "OUTLAST_REQUEST"
+"""In a header or a body, it stands for a number that is different in each request."""
+TIMEOUT_S: Final = 5.0
+WAITING_MAX: Final = 250
+"""How many requests may be waiting for an answer at once."""
+_RATE_PER_S: Final = 10.0
+_METHODS: Final = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
+_HEADER_NAME: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
+_FRAMING_HEADERS: Final = ("content-length", "transfer-encoding", "connection")
+_EXAMPLE: Final = "for example: http://localhost:8000/orders"
+
+
+class Request(NamedTuple):
+    """A request to send again and again. body: text, or a mapping or a list to send as JSON."""
+
+    url: str
+    method: str
+    headers: dict[str, str]
+    body: Any
+
+    @property
+    def address(self) -> tuple[str, int]:
+        """The host and the port."""
+        parts = urlsplit(self.url)
+        return parts.hostname or "", parts.port or 80
+
+    @property
+    def variables(self) -> list[str]:
+        """The names of the variables that its headers and its body use."""
+        names: list[str] = []
+        map_texts([self.headers, self.body], lambda text: names.extend(Template(text).get_identifiers()))
+        return names
+
+
+def map_texts(value: Any, convert: Callable[[str], object]) -> Any:
+    """Return a JSON value with each of its strings converted."""
+    if isinstance(value, Mapping):
+        return {name: map_texts(item, convert) for name, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [map_texts(item, convert) for item in value]
+    return convert(value) if isinstance(value, str) else value
+
+
+def labels(requests: Sequence[Request]) -> tuple[str, ...]:
+    """Return a distinct name for each request. A query is left out, because it may hold a secret."""
+    names = [f"{request.method} {request.url.partition('?')[0]}" for request in requests]
+    return tuple(
+        f"{name} (#{number})" if names.count(name) > 1 else name for number, name in enumerate(names, 1)
+    )
+
+
+def secrets(requests: Sequence[Request], variables: Mapping[str, str]) -> list[str]:
+    """Return what must be hidden if the program prints the requests that it gets."""
+    found = secrets_in([request._asdict() for request in requests], "http")
+    found = [Template(text).safe_substitute(variables) for text in found]
+    return found + [variables.get(name, "") for request in requests for name in request.variables]
+
+
+def rate_per_s(requests: Sequence[Request], stated_per_s: float, timeout_s: float) -> float:
+    """Return the rate for each URL, or a default for 0. Raises ConfigError if too many requests could be waiting."""
+    most_per_s = WAITING_MAX / (len(requests) * timeout_s)
+    if most_per_s < (stated_per_s or 1):
+        raise ConfigError(
+            f"up to {len(requests) * timeout_s * (stated_per_s or 1):,.0f} requests could be waiting at once, and the "
+            f"limit is {WAITING_MAX}",
+            key=f"workload.command.{'http_rate' if stated_per_s else 'http'}",
+            hint="use fewer URLs, a lower http_rate or a shorter http_timeout",
+        )
+    return stated_per_s or min(_RATE_PER_S, most_per_s)
+
+
+class _Rate(Parameter):
+    @property
+    def expected(self) -> str:
+        return "a rate of at least 1/s"
+
+    def _accepted(self, value: Any) -> float | None:
+        try:
+            per_s = parse_rate_per_s(value) if isinstance(value, str | int | float) else 0
+        except ValueError:
+            return None
+        return per_s if per_s >= 1 else None
+
+
+class _Requests(Parameter):
+    """One request or a list of them. No message quotes a value, because it may hold a secret."""
+
+    @property
+    def expected(self) -> str:
+        return "a URL, or a list of URLs or of {url, method, body, headers}"
+
+    def parse(self, value: object, workload: str) -> list[Request]:
+        key = f"workload.{workload}.{self.name}"
+        if not isinstance(value, list | tuple):
+            return [self._request(value, key)]
+        if not value:
+            raise ConfigError(f"must be {self.expected}", key=key, hint=_EXAMPLE)
+        return [self._request(item, f"{key}[{index}]") for index, item in enumerate(value)]
+
+    def _request(self, value: object, key: str) -> Request:
+        given = {"url": value} if isinstance(value, str) else value
+        if not isinstance(given, Mapping) or not isinstance(given.get("url"), str):
+            raise ConfigError(f"must be {self.expected}", key=key, hint=_EXAMPLE)
+        if unknown := [name for name in given if name not in Request._fields]:
+            hint = f"choose one of: {', '.join(Request._fields)}"
+            raise ConfigError("unknown setting for a request", key=f"{key}.{unknown[0]}", hint=hint)
+        if problem := _url_problem(given["url"]):
+            raise ConfigError(problem, key=key, hint=_EXAMPLE)
+        body = given.get("body")
+        if not isinstance(body, str | Mapping | list | tuple | None):
+            raise ConfigError("must be text, or a mapping or a list to send as JSON", key=f"{key}.body")
+        method = str(given.get("method", "GET" if body is None else "POST")).upper()
+        if method not in _METHODS:
+            raise ConfigError(f"must be one of {', '.join(_METHODS)}", key=f"{key}.method")
+        headers = _headers(given.get("headers", {}), f"{key}.headers")
+        return Request(given["url"], method, headers, map_texts(body, str))
+
+
+def _url_problem(url: str) -> str:
+    if not re.fullmatch(r"[!-~]+", url):
+        return "the URL must have only printable ASCII characters and no spaces; percent-encode the others"
+    try:
+        parts = urlsplit(url)
+        if parts.port == 0:
+            return "the URL's port must not be 0"
+    except ValueError:
+        return "the URL has an invalid host or port"
+    if parts.scheme != "http":
+        return "the URL must start with http://"
+    if "@" in parts.netloc:
+        return "the URL must not hold a user or a password; give an Authorization header in a drill file"
+    if not _is_loopback(parts.hostname or ""):
+        return (
+            "the URL's host must be localhost or a loopback address, because requests go only to your program"
+        )
+    return ""
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def _headers(given: object, key: str) -> dict[str, str]:
+    if not isinstance(given, Mapping) or not all(_HEADER_NAME.fullmatch(str(name)) for name in given):
+        raise ConfigError("must be a mapping of header names to text", key=key)
+    for name, value in given.items():
+        if type(value) not in (str, int) or not re.fullmatch(r"[\t -~]*", str(value)):
+            raise ConfigError("must be one line of ASCII text", key=f"{key}.{name}")
+        if str(name).lower() in _FRAMING_HEADERS:
+            raise ConfigError("cannot be set: Outlast sets it for each request", key=f"{key}.{name}")
+    return {str(name): str(value) for name, value in given.items()}
+
+
+PARAMETERS: Final = (
+    _Requests("http", "string", None, "requests to send to the program, which listens on localhost"),
+    _Rate("http_rate", "string", None, "how often each request is sent; 10/s if not set"),
+    Parameter(
+        "http_timeout",
+        "duration",
+        None,
+        "how long a request may take; 5s if not set",
+        minimum=0.1,
+        maximum=120,
+    ),
+)
