@@ -35,7 +35,11 @@ _HONOURED: Final = (
 _TEMPLATE: Final = "switchover"
 """Any built-in drill would do: only the workload is taken from it."""
 _PARAMETERS: Final = ("workload", "command")
-_DEFAULTS: Final = ("workload.command.unassisted=true", "workload.command.private_directory=true")
+_DEFAULTS: Final = (
+    "workload.command.unassisted=true",
+    "workload.command.private_directory=true",
+    "workload.command.learn=20s",
+)
 
 
 async def assess_program(

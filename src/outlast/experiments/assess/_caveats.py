@@ -17,8 +17,7 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     for run in [run for run in runs if run.is_cluster_error][:1]:
         what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
         yield f"{what}. {' '.join(run.error.split())}"
-    if any(case.experiment._program for case in cases):
-        yield from [run.error for run in runs if run.error and not run.is_cluster_error][:1]
+    yield from [run.error for run in runs if run.is_program_error][:1]
     for run in [run for run in runs if run.archiver_error][:1]:
         yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
     already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}

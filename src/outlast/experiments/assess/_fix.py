@@ -84,9 +84,11 @@ def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
 
 
 def cannot_start(cases: Sequence[FailureCase]) -> bool:
-    """Return whether a cluster has repeatedly failed to start, and never started."""
+    """Return whether a cluster, or the program on it, has repeatedly failed to start, and never started."""
     runs = [run for case in cases for run in case.first.outcomes]
-    return len(runs) >= FAILED_STARTS_MAX and all(run.is_cluster_error for run in runs)
+    return len(runs) >= FAILED_STARTS_MAX and all(
+        run.is_cluster_error or run.is_program_error for run in runs
+    )
 
 
 def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:

@@ -49,10 +49,9 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         return outcome_of(end, experiment, seed, None)
     checks = list(_deciding_checks(report, experiment))
     if aborted := next((check for check in checks if check["name"] == "experiment"), None):
-        # Unless the machine was overloaded, a program that did not start would not start again.
         summary = aborted["summary"]
         first_line = summary.partition("\n")[0].removesuffix(". Its output ends with:")
-        return RunOutcome(seed=seed, gap=first_line, error=summary, is_refused=not end.disturbed)
+        return RunOutcome(seed=seed, gap=first_line, error=summary, is_program_error=not end.disturbed)
     usual = outcome_of(end, experiment, seed, None)
     problems = [check for check in checks if check["verdict"] != "pass"]
     is_spoiled = any(check["name"] in _OF_THE_EXPERIMENT for check in problems)

@@ -259,7 +259,9 @@ def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield the failures that no real run has judged."""
     no_time = _ENDED_BEFORE.get(ended, "the time budget ran out")
-    no_time = "the cluster does not start" if cannot_start(listed(cases)) else no_time
+    if cannot_start(listed(cases)):
+        is_programs = any(run.is_program_error for case in cases for run in case.first.outcomes)
+        no_time = f"{'your program' if is_programs else 'the cluster'} does not start"
     for case in cases:
         outcomes = case.first.outcomes
         if _evidence(case):

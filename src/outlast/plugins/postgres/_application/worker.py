@@ -183,9 +183,9 @@ def main(arguments: list[str]) -> int:
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
     if application["runtime"]:
         _prepare_host(config, application["env"], application["runtime"], application["stated_variables"])
-    if application.get("silent_addresses"):
+    if application["silent_addresses"]:
         _keep_silent(application["silent_addresses"])
-    if application.get("private_directory"):
+    if application["private_directory"]:
         own = [Path.cwd(), Path(config.ops_folder).parent]
         private_directory.make_private(Path(config.folder), Path.cwd() / private_directory.STORE, own)
     env = {**os.environ, **application["env"], "PWD": config.folder}
