@@ -78,6 +78,8 @@ def test_what_cannot_be_tested_is_listed() -> None:
         ("etcd -- true", "PostgreSQL"),
         ("-- no-such-program", "no-such-program"),
         ("patroni --setup true", "requires a program"),
+        ("patroni --http http://localhost:8000/", "requires a program"),
+        ("--http ftp://localhost/ -- true", "http"),
         ("managed", "-- PROGRAM"),
     ],
 )

@@ -39,3 +39,4 @@ class AssessOptions(RunOptions):
     kubernetes: str | None = None
     allow: tuple[str, ...] = ()
     setup: tuple[str, ...] = ()
+    http: tuple[str, ...] = ()

@@ -114,7 +114,7 @@ def _template(program: Sequence[str], options: AssessOptions, overrides: Sequenc
                 key=f"--set {'.'.join(override.path)}",
                 hint="set the cluster's keys or workload.command.NAME; for the clients' route, set client_route",
             )
-    stated = with_program(_TEMPLATE, program, options.setup, [*_DEFAULTS, *overrides])
+    stated = with_program(_TEMPLATE, program, options.setup, [*_DEFAULTS, *overrides], options.http)
     drill = load_drill_to_run(_TEMPLATE, stated)
     if drill.workload["command"].params["unassisted"] is not True:
         raise ConfigError(
@@ -128,6 +128,7 @@ def _template(program: Sequence[str], options: AssessOptions, overrides: Sequenc
 def _replay(sources: Sequence[str], program: Sequence[str], options: AssessOptions) -> str:
     stated = given(
         *(("--setup", command) for command in options.setup),
+        *(("--http", url) for url in options.http),
         ("--rto", f"{options.rto:g}s" if options.rto else None),
         ("--rpo", options.rpo),
         ("--budget", f"{options.budget:g}s" if is_budget_stated() else None),

@@ -12,6 +12,7 @@ import click
 from click.core import ParameterSource
 
 from outlast.cli._differences import accept_option
+from outlast.cli._http_option import http_option
 from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR
 from outlast.cli.experiments._assess_options import AssessOptions as AssessOptions
@@ -101,6 +102,7 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         metavar="COMMAND",
         help="Shell command to run before PROGRAM in each lab, such as a migration. Can be repeated.",
     ),
+    http_option,
     click.option(
         "--rto",
         type=Duration(),
@@ -248,8 +250,9 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         _check_reports(sources, options)
         objectives = read_objectives(options.rto, options.rpo)
         return await assess_program(sources, program, options, objectives, started_ns)
-    if options.setup:
-        raise ConfigError("requires a program", key="--setup", hint="add -- PROGRAM [ARGS…] at the end")
+    if options.setup or options.http:
+        key = "--setup" if options.setup else "--http"
+        raise ConfigError("requires a program", key=key, hint="add -- PROGRAM [ARGS…] at the end")
     if not sources and not options.compose:
         raise ConfigError(
             "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",

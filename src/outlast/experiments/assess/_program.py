@@ -47,11 +47,18 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     report = end.document
     if "error" in report:
         return outcome_of(end, experiment, seed, None)
-    checks = list(_deciding_checks(report, experiment))
+    checks = [
+        _after_healing.rejudged(check, report, experiment)
+        for check in report["checks"]
+        if check["name"] != DIFFERENCES_CHECK
+    ]
     if aborted := next((check for check in checks if check["name"] == "experiment"), None):
         summary = aborted["summary"]
         first_line = summary.partition("\n")[0].removesuffix(". Its output ends with:")
         return RunOutcome(seed=seed, gap=first_line, error=summary, is_program_error=not end.disturbed)
+    if _had_no_commit(report, experiment) and not any(check["verdict"] == "fail" for check in checks):
+        reason = "your program made no synchronous commit while Outlast waited for one"
+        return RunOutcome(seed=seed, gap=reason, is_refused=True, is_inapplicable=True)
     usual = outcome_of(end, experiment, seed, None)
     problems = [check for check in checks if check["verdict"] != "pass"]
     is_spoiled = any(check["name"] in _OF_THE_EXPERIMENT for check in problems)
@@ -72,13 +79,10 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     )
 
 
-def _deciding_checks(report: Document, experiment: Experiment) -> Iterable[Document]:
-    """A program that commits nothing cannot lose a commit's acknowledgement, so that fault need not take effect."""
-    assert experiment._program is not None
-    is_moot = experiment._program.commit_wait_s and (report.get("program") or {}).get("committed") == 0
-    for check in report["checks"]:
-        if check["name"] != DIFFERENCES_CHECK and not (is_moot and check["name"] == "fault_effects"):
-            yield _after_healing.rejudged(check, report, experiment)
+def _had_no_commit(report: Document, experiment: Experiment) -> bool:
+    """Return whether a fault waited for a commit in vain."""
+    waits = experiment._program is not None and experiment._program.commit_wait_s > 0
+    return waits and any(fault["effective"] is False for fault in report["faults"])
 
 
 def _kind(check: Document) -> FindingKind | None:

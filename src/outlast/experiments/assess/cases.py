@@ -153,6 +153,8 @@ class FailureCase:
     def _is_settled(self) -> bool:
         """Whether its runs leave nothing open that could fail the assessment. An accepted one must have run."""
         outcomes = self.first.outcomes
+        if any(outcome.is_inapplicable for outcome in outcomes):
+            return True
         if self._is_accepted_by_name:
             return any(outcome.is_evidence for outcome in outcomes)
         return self.first.is_complete and not any(outcome.has_other_failure for outcome in outcomes)

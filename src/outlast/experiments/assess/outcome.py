@@ -69,6 +69,7 @@ class RunOutcome:
         is_refused: Whether another attempt would be refused as well.
         is_cluster_error: Whether it ended without a report because of the cluster, as when that does not start.
         is_program_error: Whether it ended before its fault, because the user's program did not get to work.
+        is_inapplicable: Whether its failure cannot happen to the user's program, so that a pass does not need it.
         has_other_failure: Whether a check failed that belongs to no kind of finding.
         is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
         by_design: Whether the configuration allows that loss.
@@ -110,6 +111,7 @@ class RunOutcome:
     has_primary: bool = True
     on_reused_lab: bool = False
     is_program_error: bool = False
+    is_inapplicable: bool = False
 
     @property
     def is_evidence(self) -> bool:

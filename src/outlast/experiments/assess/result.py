@@ -50,7 +50,7 @@ def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pa
     """Return the verdict. is_partial: a failure of the list, or a decisive part of the user's files, was not tested."""
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
-    is_covered = bool(listed(cases)) and all(case._is_settled for case in listed(cases))
+    is_covered = any(map(_evidence, listed(cases))) and all(case._is_settled for case in listed(cases))
     return "pass" if is_covered and not is_partial else "unknown"
 
 
@@ -266,7 +266,9 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
         outcomes = case.first.outcomes
         if _evidence(case):
             continue
-        if outcomes:
+        if outcomes and outcomes[-1].is_inapplicable:
+            yield UntestedItem(case.experiment.title, outcomes[-1].gap)
+        elif outcomes:
             yield UntestedItem(case.experiment.title, f"the run was inconclusive: {outcomes[-1].gap}")
         elif case.suspicion is None:
             yield UntestedItem(case.experiment.title, no_time)

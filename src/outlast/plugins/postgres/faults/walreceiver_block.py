@@ -213,7 +213,9 @@ class CommitReplyLost(StatementCancelInSyncWait):
         """Count the commits whose termination the server has logged since ``prepare``."""
         count = sum(_logged_since(cluster, injection, target, _TERMINATED) for target in injection.targets)
         if not count:
-            return Effect(False, f"no client committed within {number(injection.params, 'wait_s'):g} s")
+            return Effect(
+                False, f"no commit waited for a standby within {number(injection.params, 'wait_s'):g} s"
+            )
         return Effect(True, f"{plural(count, 'commit')} succeeded without a reply to the client")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
