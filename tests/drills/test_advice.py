@@ -15,14 +15,15 @@ from outlast.checkers._programs.advice import DEAD_HOST, EXITED, NEVER_RECONNECT
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
-SWITCHOVER = {"at": 2, "action": "switchover", "on": "primary"}
-DRILLS = {
-    DEAD_HOST: {"timeline": [{"at": 2, "fault": "host_power_off", "on": "primary"}], "duration": 50},
-    READ_ONLY: {"system": "managed", "timeline": [SWITCHOVER], "duration": 55},
-    NEVER_RECONNECTED: {"timeline": [SWITCHOVER], "duration": 20},
-    EXITED: {"timeline": [SWITCHOVER], "duration": 20},
+FAILOVER = {"at": 1, "action": "failover", "on": "primary"}
+STEPS = {
+    DEAD_HOST: {"at": 1, "fault": "host_power_off", "on": "primary"},
+    READ_ONLY: FAILOVER,
+    NEVER_RECONNECTED: FAILOVER,
+    EXITED: FAILOVER,
 }
-ONE_ENDPOINT = "postgresql://$PGUSER:$OUTLAST_PASSWORD@$OUTLAST_HOST:$OUTLAST_PORT/$PGDATABASE"
+DURATION_S = {DEAD_HOST: 45, READ_ONLY: 45, NEVER_RECONNECTED: 25, EXITED: 25}
+"""The first two outlast the JVM's DNS cache, so that the cache alone cannot fail a program."""
 # The fault waits for the first commits, so no insert succeeds until each program has attempted one.
 ALL_STARTED = (
     "CREATE FUNCTION all_started() RETURNS bool LANGUAGE sql "
@@ -46,14 +47,18 @@ def run_programs(rule: str, fixes: list[str], folder: Path) -> dict:
         "setup": ["psql", "-c", "; ".join([ALL_STARTED, *tables])],
         "argv": commands[first],
         "processes": {table: commands[table] for table in others},
-        "env": {"DATABASE_URL": ONE_ENDPOINT, "PGPORT": "$OUTLAST_PORT"},
         "start_timeout": 120,
         "invariants": {table: f"SELECT count(DISTINCT server) = 2 FROM {table}" for table in commands},
     }
-    limit_s = DRILLS[rule]["duration"] - 10
-    drill = DRILLS[rule] | {"workload": {"command": command}, "checks": {"outage_s": limit_s}}
+    drill = {
+        "workload": {"command": command},
+        "timeline": [STEPS[rule]],
+        "duration": DURATION_S[rule],
+        "checks": {"outage_s": DURATION_S[rule] - 5},
+    }
     (folder / "drill.yaml").write_text(json.dumps(drill))
-    done = outlast("drill", "drill.yaml", "--profile", "fast", "--json", timeout_s=400)
+    returns_first = f"--set=endpoint.awaits_old_primary={str(rule == READ_ONLY).lower()}"
+    done = outlast("drill", "drill.yaml", "--system=managed", returns_first, "--json", timeout_s=400)
     assert done.out and done.json.get("program"), done.out + done.err
     return done.json
 

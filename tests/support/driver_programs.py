@@ -128,9 +128,9 @@ import java.sql.*;
 
 public class Orders {
     public static void main(String[] arguments) throws Exception {
+        @main@
         String password = System.getenv("OUTLAST_PASSWORD");
-        String url = String.format("jdbc:postgresql://%s:%s/%s?user=%s&", System.getenv("OUTLAST_HOST"),
-            System.getenv("OUTLAST_PORT"), System.getenv("PGDATABASE"), System.getenv("PGUSER")) + """
+        String url = System.getenv("JDBC_DATABASE_URL") + "&" + """
             @parameters@
             """.strip();
         OPEN
@@ -224,7 +224,7 @@ class DriverProgram:
 
 
 _ARGUMENTS = {DEAD_HOST: ("arguments",), READ_ONLY: ("arguments",)}
-_PARAMETERS = {DEAD_HOST: ("parameters",), READ_ONLY: ("parameters",)}
+_JDBC = {DEAD_HOST: ("parameters", "main"), READ_ONLY: ("parameters", "main")}
 PROGRAMS = {
     "psycopg": DriverProgram(_PYTHON + PSYCOPG + _LOOP, {"psycopg"}, _ARGUMENTS),
     "asyncpg": DriverProgram(
@@ -249,11 +249,13 @@ PROGRAMS = {
         {DEAD_HOST: ("options", "release"), READ_ONLY: ("options",), EXITED: ("listeners",)},
         "node-pg",
     ),
-    "pgjdbc": DriverProgram(PGJDBC, {"pgjdbc"}, _PARAMETERS, "pgjdbc"),
+    "pgjdbc": DriverProgram(PGJDBC, {"pgjdbc"}, _JDBC, "pgjdbc"),
     "pgjdbc with HikariCP": DriverProgram(
-        HIKARI, {"pgjdbc", "hikaricp"}, _PARAMETERS | {DEAD_HOST: ("parameters", "properties")}, "pgjdbc"
+        HIKARI, {"pgjdbc", "hikaricp"}, _JDBC | {DEAD_HOST: ("parameters", "main", "properties")}, "pgjdbc"
     ),
-    "pgx": DriverProgram(PGX, {"pgx"}, _PARAMETERS | {DEAD_HOST: ("configuration", "deadline")}, "pgx"),
+    "pgx": DriverProgram(
+        PGX, {"pgx"}, {DEAD_HOST: ("configuration", "deadline"), READ_ONLY: ("parameters",)}, "pgx"
+    ),
 }
 _FILE_NAMES = {"": "orders.py", "node-pg": "orders.cjs", "pgjdbc": "Orders.java", "pgx": "orders.go"}
 

@@ -97,6 +97,10 @@ _JDBC_TIMEOUTS: Final = DriverSetting(
     f"{_JDBC_URL}, with a socketTimeout above your slowest query", "connectTimeout=2&socketTimeout=4"
 )
 _JDBC_PRIMARY: Final = DriverSetting(_JDBC_URL, "targetServerType=primary")
+_JVM_DNS: Final = DriverSetting(
+    "make this the first line of main(), or the JVM keeps the old primary's address for 30 s",
+    'java.security.Security.setProperty("networkaddress.cache.ttl", "1");',
+)
 
 SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
     DEAD_HOST: {
@@ -127,9 +131,10 @@ SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
                 "after an error, destroy a client that came from pool.connect()", "client.release(true);"
             ),
         ),
-        "pgjdbc": (_JDBC_TIMEOUTS,),
+        "pgjdbc": (_JDBC_TIMEOUTS, _JVM_DNS),
         "pgjdbc with HikariCP": (
             _JDBC_TIMEOUTS,
+            _JVM_DNS,
             DriverSetting(
                 "set these properties of the pool (in Spring Boot, under spring.datasource.hikari)",
                 "connectionTimeout=2000\nvalidationTimeout=1000",
@@ -157,8 +162,8 @@ SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
         ),
         "Django": (DriverSetting(_DJANGO, _DJANGO_OPTIONS.format(_READ_WRITE)),),
         "node-postgres": (DriverSetting(f"it ignores target_session_attrs, so {_NODE_POOL}", _NODE_VERIFY),),
-        "pgjdbc": (_JDBC_PRIMARY,),
-        "pgjdbc with HikariCP": (_JDBC_PRIMARY,),
+        "pgjdbc": (_JDBC_PRIMARY, _JVM_DNS),
+        "pgjdbc with HikariCP": (_JDBC_PRIMARY, _JVM_DNS),
         "pgx": (
             DriverSetting(
                 "add this to the parameters of the database URL", "target_session_attrs=read-write"
