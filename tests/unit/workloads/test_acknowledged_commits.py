@@ -6,7 +6,7 @@ import pytest
 
 from outlast.history.history import FaultRecord
 from outlast.plugins.postgres._application import commits
-from outlast.plugins.postgres._application.commits import Ack, TermCommits
+from outlast.plugins.postgres._application.commits import Ack, TermCommits, Transaction, without_recommitted
 from outlast.plugins.postgres._application.sampling import PrimarySample, Term
 from outlast.plugins.postgres._application.tables import Author, Written
 from outlast.plugins.postgres._application.wal import Commit
@@ -86,3 +86,12 @@ def test_a_transaction_that_never_reached_the_wal_is_counted(term_of):
 def test_an_unread_end_of_the_wal_may_hide_asynchronous_commits(term_of):
     assert term_of("..v", is_complete=False).may_lack_commits
     assert not term_of("..v").may_lack_commits
+
+
+def test_a_commit_prepared_that_is_repeated_after_a_failover_is_not_lost():
+    written, prepares = Written(Author.PROGRAM), [Commit(LSN, 1, (xid,), frozenset()) for xid in (1, 2)]
+    again, lost, plain = (
+        Transaction("n1", 1, 0, 0, written, 0, 1, Ack.YES, False, prepare) for prepare in (*prepares, None)
+    )
+    kept = [again._replace(node="n2", survived=True), plain._replace(survived=True)]
+    assert without_recommitted([again, lost, plain, *kept]) == [lost, plain, *kept]

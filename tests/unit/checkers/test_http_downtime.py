@@ -1,0 +1,95 @@
+"""The downtime of a web service. The fault begins at 5 s, the cluster is back at 10 s, and the limit is 8 s."""
+
+import pytest
+
+from outlast.checkers._programs.downtime import ProgramOutage
+from outlast.checkers._programs.http_downtime import WithHttp
+from outlast.history._http import last_steady_ns
+from outlast.history._programs import ProgramRecord
+from outlast.history.history import FaultRecord, FinalRead, History
+from outlast.history.op import ABANDONED, Outcome
+from outlast.history.reading import read_recent
+from outlast.history.recorder import Recorder
+
+ERRORS = {"e": "HTTP 500", "t": "timeout", "a": ABANDONED}
+BEFORE, DOWN = "." * 50, "e" * 50
+SOUND = BEFORE + DOWN + "." * 200
+
+
+def ns(seconds):
+    return int((100 + seconds) * 1e9)
+
+
+@pytest.fixture
+def history_of(tmp_path):
+    def make(*stories, reported=""):
+        """A story for each URL, with one letter a request and ten a second. A dot is a success, and w still waits."""
+        with Recorder(tmp_path / "ops", clients=1000) as recorder:
+            function = recorder.function("command")
+            for key, story in [*enumerate(stories), (None, reported)]:
+                for number, letter in enumerate(story):
+                    at_ns = ns(number / 10) + 1
+                    recorder.invoke(number, function, number, at_ns, key)
+                    if letter != "w":
+                        tag = recorder.tag(
+                            Outcome.OK if letter == "." else Outcome.INFO, error=ERRORS.get(letter, "")
+                        )
+                        recorder.complete(number, tag, 0, at_ns + (5 * 10**9 if letter == "t" else 10**6))
+            ops = read_recent([tmp_path / "ops"], 0)
+        end_s = max(map(len, stories)) / 10
+        record = ProgramRecord(
+            "command",
+            writable_ns=tuple(ns(at / 2) for at in range(int(2 * end_s)) if not 10 < at < 20),
+            requests=tuple(f"GET /{key}" for key in range(len(stories))),
+        )
+        fault = FaultRecord("net_partition", ("n1",), ns(5), ns(5), ns(5), ns(11), True, "")
+        final = FinalRead("n2", 2, 0, 0, {}, ())
+        return History(ops, (fault,), (), final, ns(0), ns(end_s), programs=(record,))
+
+    return make
+
+
+def checked(history):
+    return WithHttp(ProgramOutage("command", 8, lasting=False), "command").check(history, 0)
+
+
+@pytest.mark.parametrize(
+    ("stories", "verdict", "seconds", "text"),
+    [
+        ([SOUND], "pass", 5, "within 1 s of the cluster"),
+        ([BEFORE + DOWN + "." * 20], "pass", 5, "within 1 s of the cluster"),
+        ([BEFORE + DOWN + "." * 100 + "e" + "." * 99], "pass", 5, "within 1 s of the cluster"),
+        ([BEFORE + DOWN + "." * 195 + "a...."], "pass", 5, "within 1 s of the cluster"),
+        ([BEFORE + DOWN + "eee." * 50], "fail", 25, "GET /0: 200 of 250 requests failed (HTTP 500: 200)"),
+        ([BEFORE + DOWN + "ttt." * 38 + "aaa." * 12], "fail", 25, "timeout: "),
+        ([BEFORE + DOWN + ("e" + "." * 19) * 10], "fail", 25, "never recovered"),
+        ([BEFORE + DOWN + ".eee" * 25 + "." * 100], "fail", 15, "recovered 10.0 s later than the cluster"),
+        ([SOUND, BEFORE + "e" * 250], "fail", 25, "GET /1: 250 of 250 requests failed"),
+        (["." * 300, SOUND], "pass", 5, "within 1 s of the cluster"),
+        (["....e" * 60], "unknown", None, "was not steady before the fault either"),
+        (["." * 300], "unknown", 0, "may not use the primary"),
+        ([SOUND, SOUND[:200]], "invalid", None, "Outlast stopped sending GET /1"),
+    ],
+)
+def test_each_url_is_down_until_it_succeeds_steadily(history_of, stories, verdict, seconds, text):
+    finding = checked(history_of(*stories))
+    assert (finding.verdict, finding.value and round(finding.value)) == (verdict, seconds), finding.summary
+    assert text in finding.summary
+
+
+def test_requests_do_not_hide_the_operations_that_the_program_reports(history_of):
+    finding = checked(history_of(SOUND, reported=BEFORE + "e" * 250))
+    assert (finding.verdict, round(finding.value)) == ("fail", 25)
+
+
+def test_the_availability_counts_every_request(history_of):
+    finding = checked(history_of("." * 300, BEFORE + DOWN + "e." * 100))
+    assert finding.evidence[0].details["availability"] == 450 / 600
+
+
+@pytest.mark.parametrize(
+    ("after", "seconds"), [("." * 49, 4.9), ("." * 50, 14.9), ("eee." * 50, 4.9), ("www." * 50, 4.9)]
+)
+def test_the_run_waits_for_steady_successes(history_of, after, seconds):
+    ops = history_of(BEFORE + DOWN + after).ops
+    assert last_steady_ns(ops, "command", 0) == pytest.approx(ns(seconds), abs=10**7)
