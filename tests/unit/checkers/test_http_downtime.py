@@ -2,8 +2,7 @@
 
 import pytest
 
-from outlast.checkers._programs.downtime import ProgramOutage
-from outlast.checkers._programs.http_downtime import WithHttp
+from outlast.checkers._programs.http_downtime import ServiceOutage
 from outlast.history._http import last_steady_ns
 from outlast.history._programs import ProgramRecord
 from outlast.history.history import FaultRecord, FinalRead, History
@@ -50,7 +49,7 @@ def history_of(tmp_path):
 
 
 def checked(history):
-    return WithHttp(ProgramOutage("command", 8, lasting=False), "command").check(history, 0)
+    return ServiceOutage("command", 8, lasting=False).check(history, 0)
 
 
 @pytest.mark.parametrize(

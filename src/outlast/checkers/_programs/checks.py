@@ -12,11 +12,11 @@ from outlast.checkers.durability.checks import CHECKS as DURABILITY
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from outlast.checkers._programs import downtime, http_downtime, losses
+    from outlast.checkers._programs import http_downtime, losses
     from outlast.checkers.base import Checker
     from outlast.checkers.definition import Terms
 else:
-    downtime, http_downtime, losses = OnDemand.each(__package__, "downtime http_downtime losses")
+    http_downtime, losses = OnDemand.each(__package__, "http_downtime losses")
 
 
 def _for_programs(name: str, make: Callable[[Terms], Checker]) -> CheckDefinition:
@@ -47,15 +47,12 @@ CHECKS: Final = (
     ),
     _for_programs(
         "outage",
-        lambda terms: http_downtime.WithHttp(
-            downtime.ProgramOutage(
-                terms.workload,
-                terms.outage_s(),
-                lasting=False,
-                required="outage_s" in terms.drill.checks,
-                per_fault=terms.drill.outage_per_fault,
-            ),
+        lambda terms: http_downtime.ServiceOutage(
             terms.workload,
+            terms.outage_s(),
+            lasting=False,
+            required="outage_s" in terms.drill.checks,
+            per_fault=terms.drill.outage_per_fault,
         ),
     ),
     CheckDefinition(

@@ -7,9 +7,10 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers._programs.downtime import ProgramOutage
 from outlast.checkers._programs.requests import record_of
 from outlast.checkers.availability.outage import availability
-from outlast.checkers.base import Checker, Finding, Verdict, worst
+from outlast.checkers.base import Finding, Verdict, worst
 from outlast.history._http import (
     STREAK_MIN,
     RequestCounts,
@@ -31,30 +32,22 @@ _NOTICEABLE_NS: Final = 3 * NS_PER_S
 
 
 @dataclass(frozen=True, slots=True)
-class WithHttp:
-    """Runs a program's downtime check once for each URL, and returns the worst finding.
+class ServiceOutage(ProgramOutage):
+    """A program's downtime, which is that of its worst URL if Outlast sent it requests.
 
-    Each time, the check sees only that URL's requests, and only steady successes count. Otherwise a health check
+    For each URL, the check sees only that URL's requests, and only steady successes count. Otherwise a health check
     would hide a broken page, and one sound worker would hide three that hang.
     """
 
-    checker: Checker
-    workload: str
-
-    @property
-    def name(self) -> str:
-        """The inner checker's name."""
-        return self.checker.name
-
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the inner checker's finding if no requests were sent."""
+        """Report the downtime. O(n log n) for each URL."""
         labels, ops = record_of(history, self.workload).requests, history.ops
         if not labels:
-            return self.checker.check(history, deadline)
+            return ProgramOutage.check(self, history, deadline)
         findings = [self._of_url(history, key, label, deadline) for key, label in enumerate(labels)]
         is_reported = ops.f_is(self.workload) & ~http_ops(ops, self.workload)
         if is_reported.any():
-            findings.append(self.checker.check(self._seeing(history, is_reported), deadline))
+            findings.append(ProgramOutage.check(self, self._seeing(history, is_reported), deadline))
         verdict = worst(finding.verdict for finding in findings)
         finding = max(findings, key=lambda finding: (finding.verdict is verdict, _seconds(finding)))
         if verdict is Verdict.PASS and not is_reported.any() and self._ignored_the_database(history):
@@ -74,7 +67,7 @@ class WithHttp:
         is_seen = np.zeros(len(ops), np.bool_)
         is_seen[sent] = True
         is_seen[_lucky_successes(history, sent)] = False
-        finding = self.checker.check(self._seeing(history, is_seen), deadline)
+        finding = ProgramOutage.check(self, self._seeing(history, is_seen), deadline)
         details = finding.evidence[0].details if finding.evidence else {}
         if finding.verdict is Verdict.PASS or "from_s" not in details:
             return finding
