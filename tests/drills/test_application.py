@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import waiting
 from program import outlast
 from skips import needs
 
@@ -146,3 +147,38 @@ async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
     assert "unlogged table drafts" in report.program.unchecked[0]
     output = Path(report.program.output).read_text()
     assert "web: " in output and "GET / " in output and cluster.credentials.password("appuser") not in output
+
+
+def beside_a_writer(*programs, **command):
+    """Return a drill in which a sound writer runs beside more programs, and all their sessions are ended."""
+    script = [sys.executable, str(Path(waiting.__file__).with_name("steady_programs.py"))]
+    workload = {
+        "setup": "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'",
+        "processes": {name: [*script, name] for name in programs},
+        "argv": [*script, "steady"],
+        **command,
+    }
+    timeline = [{"at": 1, "fault": "backend_terminate", "on": "primary"}]
+    return json.dumps(
+        {"workload": {"command": workload}, "timeline": timeline, "duration": 6, "checks": {"outage_s": 8}}
+    )
+
+
+async def test_a_writer_does_not_hide_a_lost_listener_or_a_process_that_has_exited(run):
+    check = (await run(beside_a_writer("deaf", "mortal"))).report().check("outage")
+    assert check.verdict == "fail", check.summary
+    assert "LISTEN on orders" in check.summary and "1 process of mortal" in check.summary
+
+
+async def test_programs_that_reconnect_or_shrink_their_pool_pass(run):
+    result = await run(beside_a_writer("listener", "leader", "shrinking"))
+    (record,) = result.history.programs
+    assert {part.kind for part in record.steady_state.parts} == {
+        "processes",
+        "listen",
+        "lock",
+        "queries",
+        "reads",
+    }
+    assert record.steady_state.drivers == ("psycopg",)
+    assert result.report().check("outage").verdict == "pass"

@@ -76,7 +76,7 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     return Rhythm(pause_ns, slack_ns, bool(part.count) or seconds >= _CERTAIN_SECONDS)
 
 
-def steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
+def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
     """Return what a program kept doing until the first fault."""
     if not history.faults:
         return []
@@ -100,14 +100,25 @@ def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
         yield ProgramPart(PartKind.WRITES, change, tuple(times.tolist()))
 
 
-def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> Iterator[LatePart]:
-    """Yield each steady part that the faults stopped for longer than the rest of the program.
+def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list[LatePart]:
+    """Return each steady part that the faults stopped for longer than the rest of the program.
 
     Args:
         resumed_ns: When the program first worked again. A part that stops well after that has finished its work.
     """
+    steady = _steady_parts(history, record)
+    late = list(_late(history, steady, resumed_ns))
+    # A former leader may fall silent once another process holds its lock, provided that all of the work goes on.
+    locks = sum(part.count for part, _ in steady if part.kind is PartKind.LOCK)
+    has_handed_over = len(late) <= locks and all(found.part.kind is PartKind.QUERIES for found in late)
+    return [] if has_handed_over else late
+
+
+def _late(
+    history: History, steady: Sequence[tuple[ProgramPart, Rhythm]], resumed_ns: int
+) -> Iterator[LatePart]:
     starts_ns = [fault.started_ns for fault in history.faults]
-    for part, rhythm in steady_parts(history, record):
+    for part, rhythm in steady:
         times = [at_ns for at_ns in part.times_ns if at_ns < history.end_ns]
         silences = [
             (max(last_ns, min(starts_ns)), next_ns)

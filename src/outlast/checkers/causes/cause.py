@@ -68,7 +68,7 @@ class Cause(Documented):
             heading = self.sentence + ("; the first notable log lines:" if self.lines else "")
         else:
             heading = f"cause: {self.sentence}"
-        remedy = [f"suggestion: {self.remedy}"] if self.remedy else []
+        remedy = f"suggestion: {self.remedy}".splitlines() if self.remedy else []
         risk = [f"risk: {self.risk}"] if self.risk else []
         standbys = []
         for standby in self.standbys:

@@ -13,7 +13,7 @@ from typing import Final
 from outlast.checkers._programs.steady_state import Rhythm, is_stuck, rhythm_of
 from outlast.clock import now_ns
 from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
-from outlast.plugins.postgres._application.process_samples import ProcessSample
+from outlast.plugins.postgres._application.process_samples import ProcessSample, SampledConnection
 from outlast.plugins.postgres._application.server_samples import ServerSampler
 from outlast.plugins.postgres._application.watch import CommitWatch
 from outlast.systems.base import Cluster
@@ -161,7 +161,7 @@ class ActivityWatch:
         self._connections.append((at_ns, len(sample["connections"])))
         self._connected.update(connection["executable"] for connection in sample["connections"])
         for name in {
-            connection["process"] for connection in sample["connections"] if connection["has_received"]
+            connection["process"] for connection in sample["connections"] if self._works(connection)
         }:
             self._queries_ns[name].append(at_ns)
         ended, self._open_waits = self._open_waits, {}
@@ -175,6 +175,11 @@ class ActivityWatch:
                     wait, until_ns=at_ns, is_unanswered=is_unanswered
                 )
         self._waits += ended.values()
+
+    def _works(self, connection: SampledConnection) -> bool:
+        """A process that has reconnected may be idle for a good reason, such as a role that another has taken."""
+        is_new = 0 < self.fault_ns < connection["opened_ns"]
+        return connection["has_received"] or (is_new and not connection["is_unanswered"])
 
 
 def _counted(

@@ -1,0 +1,110 @@
+"""A program has recovered only when all that it kept doing before the fault is back."""
+
+from dataclasses import replace
+
+import pytest
+from histories import s
+from program_runs import BEFORE, QUICK, during, program
+
+from outlast.checkers._programs.downtime import ProgramOutage
+from outlast.checkers._programs.losses import SqlChecks
+from outlast.history._programs import IdComparison
+from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
+from outlast.history.history import Said
+
+WRITABLE = tuple(map(s, during((0, 5), (10, 30), every=1)))
+
+
+def part(kind, times, count=0):
+    return ProgramPart(PartKind(kind), "x", tuple(map(s, times)), count)
+
+
+def wait(since, until, opened=0, is_unanswered=False):
+    return SocketWait("app", "n2", s(opened), s(since), s(until), is_unanswered)
+
+
+def run(*seen, orders=QUICK, **record):
+    """Return a run with a fault at 5 s, after which the cluster is back at 10 s."""
+    state = SteadyState(
+        s(-60),
+        tuple(found for found in seen if isinstance(found, ProgramPart)),
+        tuple(found for found in seen if isinstance(found, SocketWait)),
+        connections=8,
+    )
+    return program(orders, steady_state=state, writable_ns=WRITABLE, **record)
+
+
+def outage(history, limit=12):
+    return ProgramOutage("command", limit, lasting=False).check(history, 0)
+
+
+LOCK_IS_BACK = part("lock", QUICK, 1)
+PARTS = {
+    "a process reconnects": ([part("queries", QUICK)], "pass", None),
+    "a process never reconnects": ([part("queries", BEFORE)], "fail", "never-reconnected"),
+    "a process is late": ([part("queries", BEFORE + during((20, 30)))], "fail", "slow-to-recover"),
+    "a process is late within the limit": ([part("queries", BEFORE + during((16, 30)))], "pass", None),
+    "processes exit": ([part("processes", BEFORE, 4)], "fail", "exited"),
+    "a listener is gone": ([part("listen", BEFORE, 1)], "fail", "lost-listen"),
+    "a lock is not taken again": ([part("lock", BEFORE, 1)], "fail", "lost-lock"),
+    "another process takes the lock": ([part("queries", BEFORE), LOCK_IS_BACK], "pass", None),
+    "a lock excuses no table": ([part("reads", BEFORE), LOCK_IS_BACK], "fail", "never-reconnected"),
+    "reads are published late": ([part("reads", BEFORE + during((20, 30)))], "pass", None),
+    "it happened once": ([part("queries", [4])], "pass", None),
+    "it had finished": ([part("queries", during((0, 2)))], "pass", None),
+    "it was seen twice": ([part("queries", [1, 4])], "unknown", None),
+    "a connection waits to the end": ([wait(5, 30)], "fail", "waits-for-dead-host"),
+    "a connection times out": ([wait(5, 15)], "pass", None),
+    "a connection still waits, within the limit": ([wait(22, 30)], "unknown", None),
+    "a new connection gets no answer": ([wait(6, 30, 6, True)], "fail", "waits-for-dead-host"),
+    "a new connection waits for a lock": ([wait(11, 30, opened=11)], "pass", None),
+    "a connection has always waited for a lock": ([wait(0, 30)], "pass", None),
+}
+
+
+@pytest.mark.parametrize("name", PARTS)
+def test_each_part_must_come_back(name):
+    seen, verdict, cause = PARTS[name]
+    finding = outage(run(*seen))
+    assert (finding.verdict, finding.cause and finding.cause.rule) == (verdict, cause and f"program-{cause}")
+
+
+def test_the_downtime_is_that_of_the_last_part():
+    finding = outage(run(part("listen", BEFORE + during((16, 30)), 1)))
+    assert finding.value == pytest.approx(11, abs=0.1)
+    assert "LISTEN on x" in finding.summary and "within 1 s" not in finding.summary
+
+
+def test_inserts_do_not_stand_in_for_deletes_from_the_same_table():
+    history = run(jobs=BEFORE, changes=(("insert jobs",), ("delete jobs",)))
+    assert "(deletes from jobs) never recovered" in outage(history).summary
+
+
+def test_the_connections_that_wait_are_counted():
+    assert "7 of 8 connections waited for n2" in outage(run(*[wait(5, 30)] * 7)).summary
+
+
+def test_a_wait_that_only_the_healing_ends_counts_from_the_fault():
+    history = run(wait(12, 20))
+    assert outage(history).verdict == "pass"
+    healed = replace(history.faults[0], healing_ns=s(20), healed_ns=s(20))
+    assert outage(replace(history, faults=(healed,))).verdict == "fail"
+
+
+def test_writes_to_a_standby_are_named_from_its_log():
+    refusal = Said(
+        s(7), "n1", "postgresql", "ERROR:  cannot execute INSERT in a read-only transaction", 90, s(29)
+    )
+    cause = outage(replace(run(orders=BEFORE), said=(refusal,))).cause
+    assert (cause.rule, len(cause.lines)) == ("program-stays-on-read-only", 1)
+
+
+@pytest.mark.parametrize(("after", "verdict"), [([17, 24], "pass"), ([], "fail")])
+def test_a_rare_job_must_work_when_it_is_next_due(after, verdict):
+    assert outage(run(orders=[-11, -4, 3, *after]), limit=8).verdict == verdict
+
+
+@pytest.mark.parametrize(("seen", "cause"), [([LOCK_IS_BACK], "lost-lock"), ([], "retried-commit")])
+def test_a_duplicate_is_blamed_on_a_released_lock_before_a_retry(seen, cause):
+    ids = IdComparison(stored=9, duplicated=1, first_duplicated=("7",))
+    assert SqlChecks("command").check(run(*seen, ids=ids), 0).cause.rule == f"program-{cause}"
