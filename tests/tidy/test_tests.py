@@ -27,6 +27,9 @@ ALLOWED = {
     TESTS / "support" / "skips.py": SKIPS,
     TESTS / "support" / "waiting.py": {"sleep"},
     TESTS / "real" / "judge" / "waiting.py": {"sleep"},
+    TESTS / "support" / "steady_programs.py": {
+        "sleep"
+    },  # a user's programs, whose pauses are the test's input
 }
 
 

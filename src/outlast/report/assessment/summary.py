@@ -57,9 +57,9 @@ def _result(assessment: Assessment) -> str:
     also = f" It also has {exceptions}." if exceptions else ""
     if failing := [finding for finding in by_severity(assessment.findings) if fails(finding)]:
         if assessment.program:
-            tested = listed_failures(assessment)
-            failed = sum(bool(failure.fails_with) for failure in tested)
-            return f"{subject} missed your objectives in {failed} of {count(len(tested), 'tested failure')}.{also}"
+            listed = listed_failures(assessment)
+            failed = sum(bool(failure.fails_with) for failure in listed)
+            return f"{subject} missed your objectives in {failed} of {count(len(listed), 'tested failure')}.{also}"
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
         if _fix_passed_selection(assessment):

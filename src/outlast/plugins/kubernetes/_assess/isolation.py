@@ -291,7 +291,7 @@ def _note_untested_commits(cluster: ResourceCopy, config_maps: Sequence[Resource
     owner = re.escape(str(cluster.get(*initdb, "owner") or "")) or database
     role = rf"(ROLE|USER)\s+({owner}|ALL)(\s+IN\s+DATABASE\s+{database})?"
     for_clients = re.compile(rf"ALTER\s+({role}|DATABASE\s+{database}|SYSTEM)\s+SET\s", re.IGNORECASE)
-    scripts = [(cluster, (*initdb, script)) for script in _SCRIPTS]
+    scripts: list[tuple[ResourceCopy, tuple[str, ...]]] = [(cluster, (*initdb, name)) for name in _SCRIPTS]
     scripts += [(config_map, ("data",)) for config_map in config_maps]
     for copy, section in scripts:
         sql = ";".join(str(copy.get(*path)) for path in copy.entries(*section)).replace('"', "")

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple, TypedDict
 
 from outlast.clock import now_ns
 from outlast.plugins.postgres._application.drivers import drivers_of
-from outlast.plugins.postgres._application.sockets import TcpConnection, tcp_connections
+from outlast.plugins.postgres._application.sockets import ClientSocket, tcp_connections
 
 INTERVAL_S: Final = 0.5
 _NAME_WORDS: Final = 3
@@ -54,7 +54,7 @@ class ProcessSample(TypedDict):
     error: str
 
 
-class _Process(NamedTuple):
+class _ProgramProcess(NamedTuple):
     """label: its name in the drill, or "". executable: that label, or else the name of its program."""
 
     label: str
@@ -63,7 +63,7 @@ class _Process(NamedTuple):
 
 @dataclass
 class _Tracked:
-    last: TcpConnection
+    last: ClientSocket
     opened_ns: int
     waits_since_ns: int = 0
     owner: tuple[str, str] | None = None
@@ -120,7 +120,7 @@ class _ProcessSampler:
             error=error,
         )
 
-    def _find_owners(self, processes: Mapping[int, _Process]) -> None:
+    def _find_owners(self, processes: Mapping[int, _ProgramProcess]) -> None:
         """A forked child inherits its parent's connections, so the oldest process that has one is its owner."""
         unowned = {inode: tracked for inode, tracked in self._tracked.items() if tracked.owner is None}
         for pid, process in sorted(processes.items()) if unowned else ():
@@ -132,7 +132,7 @@ class _ProcessSampler:
         for tracked in unowned.values():
             tracked.owner = ("", "")
 
-    def _updated(self, found: TcpConnection, at_ns: int) -> SampledConnection:
+    def _updated(self, found: ClientSocket, at_ns: int) -> SampledConnection:
         tracked = self._tracked[found.inode]
         has_received = found.received > tracked.last.received
         still_waits = found.is_waiting and tracked.last.is_waiting and not has_received
@@ -152,13 +152,13 @@ class _ProcessSampler:
         )
 
 
-def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _Process]]:
+def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _ProgramProcess]]:
     """Yield the program's processes. One that has exited has no executable any more."""
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError):
             if entry.name.isdecimal() and (session := os.getsid(int(entry.name))) in labels:
                 label, program = labels[session], (entry / "exe").readlink().name
-                yield int(entry.name), _Process(label, f"{label} ({program})" if label else program)
+                yield int(entry.name), _ProgramProcess(label, f"{label} ({program})" if label else program)
 
 
 def _socket_inodes(pid: int) -> set[int]:

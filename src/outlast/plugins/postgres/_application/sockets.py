@@ -21,7 +21,7 @@ _TCP_INFO: Final = struct.Struct("=44xI4xI72xQ")
 """Of tcp_info: the milliseconds since data was last sent and last received, and the bytes received."""
 
 
-class TcpConnection(NamedTuple):
+class ClientSocket(NamedTuple):
     """One connection.
 
     Attributes:
@@ -37,7 +37,7 @@ class TcpConnection(NamedTuple):
     is_unanswered: bool
 
 
-def tcp_connections() -> list[TcpConnection]:
+def tcp_connections() -> list[ClientSocket]:
     """Return the connections that are open or opening. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(2)
@@ -62,7 +62,7 @@ def _dump(kernel: socket.socket, family: int) -> Iterator[bytes]:
             at += length + 3 & ~3
 
 
-def _connection(message: bytes) -> TcpConnection:
+def _connection(message: bytes) -> ClientSocket:
     family, state, address, unacknowledged, inode = _SOCKET.unpack_from(message)
     peer = socket.inet_ntop(family, address[:4] if family == socket.AF_INET else address)
     sent_ms = received_ms = received = 0
@@ -74,4 +74,4 @@ def _connection(message: bytes) -> TcpConnection:
         at += length + 3 & ~3
     is_unanswered = state == _SYN_SENT or unacknowledged > 0
     is_waiting = is_unanswered or sent_ms < received_ms
-    return TcpConnection(inode, peer.removeprefix("::ffff:"), received, is_waiting, is_unanswered)
+    return ClientSocket(inode, peer.removeprefix("::ffff:"), received, is_waiting, is_unanswered)

@@ -92,7 +92,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
 
     name = "statement_cancel_in_sync_wait"
     about = "cancel commits that are waiting for a synchronous standby, so that they succeed without being replicated"
-    params = (
+    params: tuple[Param, ...] = (
         Param("commits", 5, "", "minimum number of commits to cancel"),
         Param("wait_s", 5.0, "s", "how long to wait for commits to block on the standby"),
     )
