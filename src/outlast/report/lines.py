@@ -11,6 +11,7 @@ from rich.console import Console
 from rich.segment import Segment, Segments
 from rich.style import Style
 
+from outlast.report._advice import advice_parts
 from outlast.report.literal import literal
 
 WIDTH_MAX: Final = 100
@@ -82,6 +83,16 @@ class Lines:
             self.line(self.label(label), (first, ""))
         for row in others:
             self.line((row, ""))
+
+    def _advice(self, label: str, advice: str) -> None:
+        """Add advice after a label. Its code is neither indented nor wrapped, so that it can be pasted."""
+        for is_code, text in advice_parts(advice):
+            if is_code:
+                for row in text.split("\n"):
+                    self.line((row, "cyan"))
+            else:
+                self.field(label, text)
+                label = ""
 
     def heading(self, text: str) -> None:
         """Add an empty line and a heading."""

@@ -208,9 +208,7 @@ def _explanations(out: Lines, summary: RunSummary) -> None:
 
 def _suggest(out: Lines, suggestions: Sequence[Suggestion]) -> None:
     for suggestion in suggestions[:1]:
-        for number, line in enumerate(suggestion.advice.splitlines()):
-            add = out.command if line.startswith(" ") else out.field  # wrapping would break code
-            add("" if number else "Suggestion", line)
+        out._advice("Suggestion", suggestion.advice)
         out.field("Risk", suggestion.risk)
         out.field("Cost", suggestion.cost)
         out.command("Try it", suggestion.command)

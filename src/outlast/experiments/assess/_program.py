@@ -130,7 +130,7 @@ def _sighting(checks: Sequence[Document], report: Document) -> Sighting:
         summary=_joined(_headline(check) or check["summary"] for check in checks),
         cause=_joined(cause.get("sentence") for cause in causes),
         rules=tuple(dict.fromkeys(cause["rule"] for cause in causes if cause.get("rule"))),
-        advice=" ".join(dict.fromkeys(cause["remedy"] for cause in causes if cause.get("remedy"))),
+        advice="\n\n".join(dict.fromkeys(cause["remedy"] for cause in causes if cause.get("remedy"))),
         timeline=timeline_of(report, checks[0]),
     )
 

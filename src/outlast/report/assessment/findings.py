@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from outlast.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast.report._advice import without_repeats
 from outlast.report.assessment._labels import FINDING_TITLES, is_simulated
 from outlast.report.assessment.wording import count, seconds, sentence
 
@@ -21,6 +22,7 @@ class FindingEntry:
             shown.
         is_recommended: Whether the recommended change includes its fix.
         is_recommendation: Whether the recommended change is exactly its fix, so that the diff is shown there.
+        _advice: The advice for a program, without what an earlier finding shows.
     """
 
     number: int
@@ -32,6 +34,7 @@ class FindingEntry:
     same_fix_as: int | None
     is_recommended: bool
     is_recommendation: bool
+    _advice: str = ""
 
     @property
     def proof(self) -> str:
@@ -72,6 +75,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
     recommended = assessment.recommendation.settings if assessment.recommendation else {}
     findings = by_severity(assessment.findings)
     fixes = [finding.remedy.settings if finding.remedy else {} for finding in findings]
+    advice = list(without_repeats(finding.no_remedy for finding in findings))
     entries = []
     for number, (finding, fix) in enumerate(zip(findings, fixes, strict=True), 1):
         first = fixes.index(fix) + 1
@@ -91,6 +95,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
                 is_recommended=bool(fix or (finding.remedy and finding.remedy.corrects_review))
                 and fix.items() <= recommended.items(),
                 is_recommendation=bool(fix) and fix == recommended,
+                _advice=advice[number - 1],
             )
         )
     return entries

@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element
 from outlast.checkers.base import Verdict
 from outlast.history._lab_differences import described
 from outlast.history.assessment import Assessment
+from outlast.report._advice import pasteable
 from outlast.report._lab_differences import junit_properties
 from outlast.report._review import merged
 from outlast.report.assessment._exceptions import acceptance_notes
@@ -69,8 +70,11 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
     details = {
         "also after": "; ".join(finding.other_failures),
         "cause": finding.cause,
-        "advice" if assessment.program else "no fix": finding.no_remedy,
     }
+    if assessment.program:
+        details["advice"] = pasteable(finding.no_remedy)
+    else:
+        details["no fix"] = finding.no_remedy
     if remedy := finding.remedy:
         details["fix"] = " ".join(assignments(remedy.settings))
         details["verified"] = f"{'yes' if remedy.verified else 'no'}. {rerun_result(remedy)}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from outlast.history.assessment import Assessment
+from outlast.report._advice import advice_parts
 from outlast.report._review import merged
 from outlast.report.assessment import _with_fix, recovery, summary, wording
 from outlast.report.assessment._before_after import before_after
@@ -43,6 +44,7 @@ def html(assessment: Assessment) -> str:
         wording=wording,
         diff_lines=diff_lines,
         same_edits=same_edits,
+        advice_parts=advice_parts,
         steps_of=steps_of,
         draw_timeline=draw_timeline,
         rerun_result=rerun_result,

@@ -178,7 +178,7 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
     if verbose:
         _timeline(out, entry)
     if is_programs:
-        out.field("Advice", finding.no_remedy)
+        out._advice("Advice", entry._advice)
     elif finding.remedy is None:
         out.field(
             "No fix", sentence(finding.no_remedy) if entry.fails or finding.remaining_risk or verbose else ""
