@@ -24,7 +24,8 @@ def config_for(tmp_path, monkeypatch):
     (passfile := tmp_path / "pgpass").write_text("*:*:*:app:secret\n")
 
     def config(host: str) -> WorkerConfig:
-        dsn = f"host={host} port=5432 dbname=shop user=app target_session_attrs=read-write"
+        ports = ",".join("5432" for _ in host.split(","))
+        dsn = f"host={host} port={ports} dbname=shop user=app target_session_attrs=read-write"
         return WorkerConfig(name="command", ops_folder="", dsn=dsn, clients=1, passfile=str(passfile))
 
     return config
@@ -48,6 +49,11 @@ def test_only_a_url_that_lists_the_nodes_asks_for_the_primary(config_for) -> Non
     variables = program_environment(config_for(NODES), UNASSISTED, is_lab=True)
     assert "PGTARGETSESSIONATTRS" not in variables and variables["PGHOST"] == PRIMARY_NAME
     assert variables["DATABASE_URL"].endswith(f"@{NODES}:5432/shop?target_session_attrs=read-write")
+
+
+def test_one_host_comes_with_one_port_but_a_drill_keeps_both_lists(config_for) -> None:
+    assert program_environment(config_for(NODES), UNASSISTED, is_lab=True)["PGPORT"] == "5432"
+    assert program_environment(config_for(NODES), ProgramSettings(), is_lab=True)["PGPORT"] == "5432,5432"
 
 
 def test_the_users_own_variable_is_kept_and_reported_as_hers(config_for) -> None:

@@ -116,7 +116,7 @@ def _template(program: Sequence[str], options: AssessOptions, overrides: Sequenc
             )
     stated = with_program(_TEMPLATE, program, options.setup, [*_DEFAULTS, *overrides], options.http)
     drill = load_drill_to_run(_TEMPLATE, stated)
-    if drill.workload["command"].params["unassisted"] is not True:
+    if any(load.params["unassisted"] is not True for load in drill.workload.values()):
         raise ConfigError(
             "an assessment never assists the program",
             key="--set workload.command.unassisted",

@@ -267,6 +267,8 @@ class ProgramSession:
             what += f". The extension {name} is missing: {extension_advice(name, self._cluster.spec)}"
         if re.search(r"PGPASSWORD|password must be a string|no password supplied", quoted):
             what += ". To pass the password, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
+        if re.search(r"could not match \d+ port numbers", quoted):
+            what += ". PGPORT lists a port for each node, so use $OUTLAST_PORT together with $OUTLAST_HOST"
         return ProgramNotStartedError(
             f"{what}. Its output ends with:{quoted}" if lines else f"{what}, and printed nothing"
         )
