@@ -5,7 +5,6 @@ import sys
 from pathlib import Path
 
 import pytest
-import waiting
 from program import outlast
 from skips import needs
 
@@ -151,7 +150,7 @@ async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
 
 def beside_a_writer(*programs, **command):
     """Return a drill in which a sound writer runs beside more programs, and all their sessions are ended."""
-    script = [sys.executable, str(Path(waiting.__file__).with_name("steady_programs.py"))]
+    script = [sys.executable, "-c", (Path(__file__).parents[1] / "support/steady_programs.py").read_text()]
     workload = {
         "setup": "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'",
         "processes": {name: [*script, name] for name in programs},
@@ -164,16 +163,17 @@ def beside_a_writer(*programs, **command):
     )
 
 
-async def test_a_writer_does_not_hide_a_lost_listener_or_a_process_that_has_exited(run):
-    check = (await run(beside_a_writer("deaf", "mortal"))).report().check("outage")
+async def test_a_writer_does_not_hide_a_lost_listener_or_dead_processes_and_threads(run):
+    check = (await run(beside_a_writer("deaf", "mortal", "threads"))).report().check("outage")
     assert check.verdict == "fail", check.summary
     assert "LISTEN on orders" in check.summary and "1 process of mortal" in check.summary
+    assert "some of the 8 connections of threads" in check.summary
 
 
 async def test_programs_that_reconnect_or_shrink_their_pool_pass(run):
     result = await run(beside_a_writer("listener", "leader", "shrinking"))
     (record,) = result.history.programs
-    assert {part.kind for part in record.steady_state.parts} == {
+    assert {part.kind for part in record.steady_state.parts} >= {
         "processes",
         "listen",
         "lock",

@@ -85,11 +85,22 @@ def leader():
     forever(lead)
 
 
+def keep_ordering(db):
+    while True:
+        order(db)
+        time.sleep(0.2)
+
+
 def mortal():
     with contextlib.suppress(psycopg.Error), psycopg.connect(autocommit=True) as db:
-        while True:
-            order(db)
-            time.sleep(0.2)
+        keep_ordering(db)
+
+
+def threads():
+    """Of eight threads, only the first reconnects."""
+    for _ in range(7):
+        threading.Thread(target=mortal, daemon=True).start()
+    forever(keep_ordering)
 
 
 globals()[sys.argv[1]]()

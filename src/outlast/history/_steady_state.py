@@ -13,6 +13,7 @@ class PartKind(StrEnum):
     LISTEN = "listen"
     LOCK = "lock"
     QUERIES = "queries"
+    CONNECTIONS = "connections"
     WRITES = "writes"
     READS = "reads"
 
@@ -23,7 +24,7 @@ class ProgramPart:
 
     Attributes:
         name: A process, a table with or without the kind of its change, some channels, or the keys of some locks.
-        times_ns: For processes, listeners and locks, the samples that had as many as there were before the fault.
+        times_ns: For the kinds that are counted, the samples that had as many as there were before the fault.
         count: That number.
     """
 

@@ -36,6 +36,7 @@ def described_part(part: ProgramPart) -> str:
         PartKind.LISTEN: f"LISTEN on {part.name}",
         PartKind.LOCK: f"the advisory {'lock' if part.count == 1 else 'locks'} {part.name}",
         PartKind.QUERIES: f"the queries of {part.name}",
+        PartKind.CONNECTIONS: f"some of the {part.count} connections of {part.name}",
         PartKind.READS: f"reads of {part.name}",
     }[part.kind]
 
@@ -108,6 +109,12 @@ def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, end
             yield cause_in_program(record, "program-lost-lock", sentence)
         elif part.kind is PartKind.QUERIES and not ended:
             sentence = f"The process {part.name} lost its connection, and never reconnected."
+            yield cause_in_program(record, "program-never-reconnected", sentence)
+        elif part.kind is PartKind.CONNECTIONS and not ended:
+            sentence = (
+                f"The process {part.name} reopened only some of its {part.count} connections, and stayed below two "
+                "thirds of its rate of queries. Some of its threads or tasks never reconnected."
+            )
             yield cause_in_program(record, "program-never-reconnected", sentence)
 
 

@@ -40,6 +40,8 @@ _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
 _SAME_TIME_S: Final = 1.0
 _STEADY_COMMITS: Final = 4
 _STEADY_NS: Final = 10 * NS_PER_S
+_HELD: Final = (PartKind.PROCESSES, PartKind.LISTEN, PartKind.LOCK)
+"""The parts whose loss can explain why a whole program stopped."""
 
 
 class _Gap(NamedTuple):
@@ -102,7 +104,7 @@ class ProgramOutage(Outage):
         finding = gap.finding
         if not is_own_pause and back_ns is not None and history.faults:
             waits = [wait for wait in stuck_connections(history, record) if self._is_too_long(history, wait)]
-            parts = [late.part for late in late_parts(history, record, back_ns) if late.part.count]
+            parts = [late.part for late in late_parts(history, record, back_ns) if late.part.kind in _HELD]
             cause = downtime_cause(history, record, parts, waits, back_ns=back_ns, ended=gap.ended)
             finding = self._described(history, gap, back_ns, cause)
         over_s = gap.length_ns / NS_PER_S - (self.limit or 0)

@@ -1,8 +1,8 @@
 """Compares what a program does after a fault with what it kept doing before.
 
 Each part of a program is a series of times at which it worked. The series before the fault gives its rhythm, and the
-part is late if it misses that rhythm after the rest of the program has resumed. Rates are not compared, because a busy
-machine changes them too. The cost is O(n log n) in the number of times.
+part is late if it misses that rhythm after the rest of the program has resumed. A lower rate alone is no failure,
+because a busy machine causes that too. The cost is O(n log n) in the number of times.
 """
 
 from __future__ import annotations
@@ -106,12 +106,12 @@ def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list
     Args:
         resumed_ns: When the program first worked again. A part that stops well after that has finished its work.
     """
-    steady = _steady_parts(history, record)
-    late = list(_late(history, steady, resumed_ns))
-    # A former leader may fall silent once another process holds its lock, provided that all of the work goes on.
-    locks = sum(part.count for part, _ in steady if part.kind is PartKind.LOCK)
-    has_handed_over = len(late) <= locks and all(found.part.kind is PartKind.QUERIES for found in late)
-    return [] if has_handed_over else late
+    late = list(_late(history, _steady_parts(history, record), resumed_ns))
+    # A process that never worked again has no connections either, which need not be reported twice.
+    gone = {found.part.name for found in late if found.part.kind is PartKind.QUERIES and not found.ended}
+    return [
+        found for found in late if found.part.kind is not PartKind.CONNECTIONS or found.part.name not in gone
+    ]
 
 
 def _late(

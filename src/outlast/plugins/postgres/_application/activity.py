@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -13,15 +12,14 @@ from typing import Final
 from outlast.checkers._programs.steady_state import Rhythm, is_stuck, rhythm_of
 from outlast.clock import now_ns
 from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
-from outlast.plugins.postgres._application.process_samples import ProcessSample, SampledConnection
+from outlast.plugins.postgres._application.process_samples import ProcessSample
+from outlast.plugins.postgres._application.process_work import SETTLED_NS, ProcessWork
 from outlast.plugins.postgres._application.server_samples import ServerSampler
 from outlast.plugins.postgres._application.watch import CommitWatch
 from outlast.systems.base import Cluster
 from outlast.systems.wait import stop_polling
 from outlast.units import NS_PER_S
 
-_SETTLED_NS: Final = 3 * NS_PER_S
-"""The processes, listeners and locks that count are those that were there for this long before the fault."""
 _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S
 _REFRESH_NS: Final = NS_PER_S // 4
@@ -50,7 +48,7 @@ class ActivityWatch:
         self._executables: list[tuple[int, dict[str, int]]] = []
         self._connected: set[str] = set()
         self._connections: list[tuple[int, int]] = []
-        self._queries_ns: defaultdict[str, list[int]] = defaultdict(list)
+        self._work = ProcessWork()
         self._waits: list[SocketWait] = []
         self._open_waits: dict[int, SocketWait] = {}
         self._drivers: set[str] = set()
@@ -125,16 +123,16 @@ class ActivityWatch:
             ]
             yield from _counted(PartKind.PROCESSES, name, counts, fault_ns)
         held = self._servers.held
+        keys: set[str] = set()
         if before := [sample for sample in held if sample.at_ns < fault_ns]:
             channels = sorted({channel for session in before[-1].channels for channel in session})
             counts = [(sample.at_ns, len(sample.channels), sample.listeners) for sample in held]
             yield from _counted(PartKind.LISTEN, ", ".join(channels), counts, fault_ns)
-            settled = [set(sample.locks) for sample in before if sample.at_ns > fault_ns - _SETTLED_NS]
+            settled = [set(sample.locks) for sample in before if sample.at_ns > fault_ns - SETTLED_NS]
             keys = set(before[-1].locks).intersection(*settled)
             counts = [(sample.at_ns, len(keys), len(sample.locks)) for sample in held]
             yield from _counted(PartKind.LOCK, ", ".join(sorted(keys)), counts, fault_ns)
-        for name, times in self._queries_ns.items():
-            yield ProgramPart(PartKind.QUERIES, name, tuple(times))
+        yield from self._work.parts(self.since_ns, fault_ns, len(keys))
         for (kind, name), times in self._servers.used_ns.items():
             yield ProgramPart(kind, name, tuple(times))
         for name, times in list(self._watch.work_ns.items()):
@@ -160,10 +158,7 @@ class ActivityWatch:
         self._executables.append((at_ns, sample["executables"]))
         self._connections.append((at_ns, len(sample["connections"])))
         self._connected.update(connection["executable"] for connection in sample["connections"])
-        for name in {
-            connection["process"] for connection in sample["connections"] if self._works(connection)
-        }:
-            self._queries_ns[name].append(at_ns)
+        self._work.add(sample)
         ended, self._open_waits = self._open_waits, {}
         for connection in sample["connections"]:
             if since_ns := connection["waits_since_ns"]:
@@ -176,11 +171,6 @@ class ActivityWatch:
                 )
         self._waits += ended.values()
 
-    def _works(self, connection: SampledConnection) -> bool:
-        """A process that has reconnected may be idle for a good reason, such as a role that another has taken."""
-        is_new = 0 < self.fault_ns < connection["opened_ns"]
-        return connection["has_received"] or (is_new and not connection["is_unanswered"])
-
 
 def _counted(
     kind: PartKind, name: str, samples: Sequence[tuple[int, int, int]], fault_ns: int
@@ -190,6 +180,6 @@ def _counted(
     Args:
         samples: The time, how many there were for certain, and how many there may have been.
     """
-    settled = [certain for at_ns, certain, _ in samples if fault_ns - _SETTLED_NS < at_ns < fault_ns]
+    settled = [certain for at_ns, certain, _ in samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
     if usual := min(settled, default=0):
         yield ProgramPart(kind, name, tuple(at_ns for at_ns, _, count in samples if count >= usual), usual)

@@ -26,14 +26,19 @@ _PLAIN_WORD: Final = re.compile(r"[\w.:-]{1,40}")
 
 
 class SampledConnection(TypedDict):
-    """A lasting connection. waits_since_ns: 0 unless it has waited for a reply since the previous sample."""
+    """A lasting connection.
+
+    Attributes:
+        replies: How many it has received since the previous sample.
+        waits_since_ns: 0 unless it has waited for a reply all that time.
+    """
 
     inode: int
     process: str
     executable: str
     peer: str
     opened_ns: int
-    has_received: bool
+    replies: int
     waits_since_ns: int
     is_unanswered: bool
 
@@ -134,8 +139,8 @@ class _ProcessSampler:
 
     def _updated(self, found: ClientSocket, at_ns: int) -> SampledConnection:
         tracked = self._tracked[found.inode]
-        has_received = found.received > tracked.last.received
-        still_waits = found.is_waiting and tracked.last.is_waiting and not has_received
+        replies = found.received - tracked.last.received
+        still_waits = found.is_waiting and tracked.last.is_waiting and not replies
         began_ns = at_ns - int(INTERVAL_S * 1e9)
         tracked.waits_since_ns = (tracked.waits_since_ns or began_ns) if still_waits else 0
         tracked.last = found
@@ -146,7 +151,7 @@ class _ProcessSampler:
             executable=executable,
             peer=found.peer,
             opened_ns=tracked.opened_ns,
-            has_received=has_received,
+            replies=replies,
             waits_since_ns=tracked.waits_since_ns,
             is_unanswered=found.is_unanswered,
         )

@@ -17,15 +17,15 @@ _HEADER: Final = struct.Struct("=IH10x")
 _SOCKET: Final = struct.Struct("=BB22x16s20xI4xI")
 """Of inet_diag_msg: the family, the state, the peer's address, the bytes not yet acknowledged, and the inode."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
-_TCP_INFO: Final = struct.Struct("=44xI4xI72xQ")
-"""Of tcp_info: the milliseconds since data was last sent and last received, and the bytes received."""
+_TCP_INFO: Final = struct.Struct("=44xI4xI96xI")
+"""Of tcp_info: the milliseconds since data was last sent and last received, and the data segments received."""
 
 
 class ClientSocket(NamedTuple):
     """One connection.
 
     Attributes:
-        received: The bytes so far.
+        received: The segments with data so far. Most replies are one segment.
         is_waiting: Whether it is still connecting, or has sent data since it last received any.
         is_unanswered: Whether the peer's kernel has yet to acknowledge that.
     """

@@ -1,0 +1,39 @@
+"""Which samples show a process at work. The fault is at 10 s."""
+
+import pytest
+from histories import s
+
+from outlast.plugins.postgres._application.process_work import ProcessWork
+
+
+def connections(process, count, replies, opened=0):
+    usual = {"process": process, "opened_ns": s(opened), "waits_since_ns": 0, "is_unanswered": False}
+    return [{**usual, "replies": replies}] * count
+
+
+def working_at_the_end(before, after, locks=0):
+    work = ProcessWork()
+    for sample in range(1, 61):
+        work.add({"at_ns": s(sample / 2), "connections": before if sample < 20 else after})
+    return {(part.kind, part.name): s(30) in part.times_ns for part in work.parts(0, s(10), locks)}
+
+
+@pytest.mark.parametrize(
+    ("count", "replies", "is_back"),
+    [(8, 10, True), (2, 40, True), (8, 1, True), (4, 10, False), (1, 10, False)],
+    ids=["as before", "a smaller pool", "a slower machine", "half of the threads", "one thread"],
+)
+def test_a_process_needs_its_connections_or_its_rate(count, replies, is_back):
+    found = working_at_the_end(connections("app", 8, 10), connections("app", count, replies, opened=12))
+    assert found == {("queries", "app"): True, ("connections", "app"): is_back}
+
+
+@pytest.mark.parametrize(("locks", "is_excused"), [(1, True), (0, False)])
+def test_a_leader_may_disconnect_when_another_process_takes_over(locks, is_excused):
+    found = working_at_the_end(connections("a", 1, 1), connections("b", 1, 1, opened=12), locks)
+    assert found["queries", "a"] is is_excused
+
+
+def test_a_leader_must_reconnect_if_its_rivals_stay_connected():
+    before = connections("a", 1, 1) + connections("b", 1, 0)
+    assert not working_at_the_end(before, connections("b", 1, 1, opened=12), locks=1)["queries", "a"]
