@@ -1,4 +1,4 @@
-"""The carried agent, started for real on this machine, with a file for a fault."""
+"""The remote agent, started on this machine, with the creation of a file as its fault."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("how", ["closed", "terminated", "killed", "silent"])
-async def test_it_undoes_a_fault_when_it_loses_the_tool(folder: Path, how: str) -> None:
+async def test_the_agent_undoes_a_fault_when_it_is_disconnected_or_killed(folder: Path, how: str) -> None:
     agent, pid = await broken(folder, silence_s=scaled(3) if how == "silent" else 3600)
     if how == "closed":
         await agent.close()
@@ -77,7 +77,7 @@ async def test_the_next_agent_undoes_what_a_dead_one_left_and_nothing_else(folde
     await second.close()
 
 
-async def test_nothing_is_done_without_a_journal(folder: Path) -> None:
+async def test_no_fault_is_injected_if_the_journal_cannot_be_written(folder: Path) -> None:
     agent = await start(folder / "missing")
     with pytest.raises(HostError, match="cannot write the undo journal"):
         await agent.ask("do", key="k", steps=step("touch", folder / "fault"), undo=[])
@@ -85,7 +85,7 @@ async def test_nothing_is_done_without_a_journal(folder: Path) -> None:
     assert not any(folder.iterdir())
 
 
-async def test_an_undo_step_that_hangs_keeps_no_other_from_being_taken(folder: Path) -> None:
+async def test_a_hanging_undo_step_does_not_block_the_others(folder: Path) -> None:
     agent = await start(folder)
     hangs = {"run": ["tail", "-f", "/dev/null"], "timeout_s": 0.1}
     await agent.ask("do", key="k", steps=[], undo=[hangs, *step("touch", folder / "taken")])
@@ -102,7 +102,7 @@ async def test_the_offset_of_our_own_clock_is_within_its_error(folder: Path) -> 
     assert abs(offset_s) <= error_s
 
 
-def test_it_is_python_3_9_with_the_standard_library_alone() -> None:
+def test_the_agent_needs_only_python_3_9_and_the_standard_library() -> None:
     tree = ast.parse(Path(remote_agent.__file__).read_text(), feature_version=(3, 9))
     names = [node.names[0].name for node in ast.walk(tree) if isinstance(node, ast.Import)]
     names += [str(node.module) for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]

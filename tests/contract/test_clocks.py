@@ -1,4 +1,4 @@
-"""A host's own wall clock: who follows it, who does not, and that sleeping and monotonic time stay as they are."""
+"""A host's own wall clock affects only that host, and neither sleeps nor monotonic time."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ async def told_s(host: Host, argv: list[str], *, uid: int | None = None) -> floa
     return float(done.stdout)
 
 
-async def test_programs_and_functions_of_the_host_follow_it_and_no_others() -> None:
+async def test_a_clock_offset_affects_only_the_programs_of_its_host() -> None:
     async with two_hosts() as lab:
         host, other = lab.hosts["h1"], lab.hosts["h2"]
         clock_of(host).set(-HOUR_S)
@@ -66,7 +66,7 @@ async def test_programs_and_functions_of_the_host_follow_it_and_no_others() -> N
         assert float(done.stderr) - time.time() == pytest.approx(-HOUR_S, abs=5)
 
 
-async def test_a_drift_is_even_and_sleep_takes_its_time() -> None:
+async def test_clock_drift_is_steady_and_does_not_affect_sleep() -> None:
     async with two_hosts() as lab:
         host = lab.hosts["h1"]
         clock_of(host).set(0.0, pace=3.0)
@@ -92,7 +92,7 @@ async def test_a_running_program_follows_at_once() -> None:
         assert told[-1] - time.time() == pytest.approx(-HOUR_S, abs=5)
 
 
-def test_without_a_compiler_it_is_refused(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_clocks_are_unavailable_without_a_c_compiler(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path))
     monkeypatch.setenv("PATH", "/nonexistent")
     assert "C compiler" in (clocks.unavailable() or "")

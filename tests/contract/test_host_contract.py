@@ -89,7 +89,7 @@ async def test_run_returns_output_input_and_exit_status(make_lab: LabMaker) -> N
         assert (done.code, done.stdout, done.stderr) == (3, "YES\n", "no\n")
 
 
-async def test_a_host_that_is_being_switched_off_is_found_off() -> None:
+async def test_opening_a_lab_during_a_power_off_finds_the_host_off() -> None:
     """By a tool that died over it: its request is with the lab's init, and nobody waits for the answer."""
     async with netns_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
@@ -104,7 +104,7 @@ async def test_a_host_that_is_being_switched_off_is_found_off() -> None:
 
 
 @any_lab
-async def test_run_past_its_time_is_killed_and_raises(make_lab: LabMaker) -> None:
+async def test_run_kills_the_program_and_raises_on_timeout(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         with pytest.raises(TimeoutError):
@@ -126,7 +126,7 @@ async def test_a_program_that_does_not_exist_is_an_error_that_names_it(make_lab:
 
 
 @any_lab
-async def test_a_signal_by_name_reaches_the_program_and_its_status_says_so(make_lab: LabMaker) -> None:
+async def test_a_signal_by_process_name_is_delivered_and_shows_in_the_exit_status(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         process = await host.spawn(python("import time; time.sleep(60)", name="sleeper"))
@@ -136,7 +136,7 @@ async def test_a_signal_by_name_reaches_the_program_and_its_status_says_so(make_
 
 
 @real_lab
-async def test_a_program_gets_the_handling_of_sigpipe_that_it_was_made_for(make_lab: LabMaker) -> None:
+async def test_sigpipe_is_default_for_executables_and_ignored_for_python_modules(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         ignored = "import re; print(int(re.search('SigIgn:.(.*)', open('/proc/self/status').read())[1], 16) >> 12 & 1)"
@@ -222,7 +222,9 @@ async def test_the_servers_user_is_named_postgres_in_the_lab_and_on_its_hosts(ma
 
 
 @real_lab
-async def test_hosts_reach_each_other_and_the_machine_reaches_what_is_published(make_lab: LabMaker) -> None:
+async def test_hosts_reach_each_other_and_published_ports_are_reachable_from_outside(
+    make_lab: LabMaker,
+) -> None:
     async with make_lab() as lab:
         h1, h2 = await two_hosts(lab)
         serve = (
@@ -251,7 +253,7 @@ async def test_hosts_reach_each_other_and_the_machine_reaches_what_is_published(
 
 
 @any_lab
-async def test_what_refuses_a_connection_is_told_from_what_is_silent(make_lab: LabMaker) -> None:
+async def test_a_closed_port_refuses_the_connection(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         with pytest.raises(OSError) as refused:
@@ -280,7 +282,7 @@ async def test_a_pinned_port_in_use_is_refused_with_a_hint(make_lab: LabMaker) -
 
 
 @real_lab
-async def test_a_peer_of_a_powered_off_host_hears_nothing(make_lab: LabMaker) -> None:
+async def test_a_powered_off_host_sends_no_reset_to_its_peer(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         h1, h2 = await two_hosts(lab)
         serve = "import socket, time; s = socket.create_server(('', 8000)); c = s.accept(); time.sleep(60)"
@@ -302,7 +304,7 @@ async def test_a_peer_of_a_powered_off_host_hears_nothing(make_lab: LabMaker) ->
 
 
 @real_lab
-async def test_no_neighbour_finds_a_host_whose_cable_is_pulled(make_lab: LabMaker) -> None:
+async def test_an_unplugged_host_is_unreachable(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         await host.plug(False)

@@ -19,7 +19,7 @@ from outlast.workloads.worker import make_worker
 pytestmark = pytest.mark.lab
 
 
-def test_it_is_recorded_and_read_back(
+def test_a_released_workload_is_recorded_and_read_back(
     postgres: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with released_extension("workload") as module:

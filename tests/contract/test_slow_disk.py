@@ -1,4 +1,4 @@
-"""A disk that is held to a pace: who waits for it, who must not, and that no device keeps a limit of ours."""
+"""Disk throttling: which operations wait, which must not, and that no device keeps a limit afterwards."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def took_ms(host: Host, what: str = "write") -> float:
     return min(float(word) for word in done.stdout.split()[1:])
 
 
-async def test_a_write_waits_as_long_as_the_pace_says_and_a_read_does_not() -> None:
+async def test_read_and_write_limits_apply_independently() -> None:
     async with one_disk() as (_lab, host, disk):
         assert disk.pace is None
         assert await took_ms(host) < SLOW_MS / 4
@@ -69,7 +69,7 @@ async def test_a_write_waits_as_long_as_the_pace_says_and_a_read_does_not() -> N
         assert await took_ms(host, "read") < SLOW_MS / 4
 
 
-async def test_a_slow_disk_is_slow_after_a_loss_of_power_and_its_old_device_is_not() -> None:
+async def test_a_limit_moves_to_the_new_device_after_a_power_loss() -> None:
     async with one_disk() as (lab, host, disk):
         await disk.set_pace(SLOW)
         (old,) = throttle.devices(lab.folder)
@@ -87,7 +87,7 @@ async def test_a_slow_disk_is_slow_after_a_loss_of_power_and_its_old_device_is_n
         assert await took_ms(host) < SLOW_MS / 4
 
 
-async def test_nothing_that_waits_for_a_slow_disk_delays_power_off_or_down() -> None:
+async def test_blocked_io_does_not_delay_a_power_off_or_a_lab_removal() -> None:
     async with one_disk() as (lab, host, disk):
         for end in (host.power_off, lab.destroy):
             await disk.set_pace(DiskPace(write_bps=8192))
@@ -107,7 +107,7 @@ async def test_nothing_that_waits_for_a_slow_disk_delays_power_off_or_down() -> 
                 await host.power_on()
 
 
-async def test_a_limit_outlives_no_lab_even_one_whose_init_was_killed() -> None:
+async def test_removing_a_lab_clears_its_limits_even_if_its_init_was_killed() -> None:
     async with one_disk() as (lab, _host, disk):
         await disk.set_pace(SLOW)
         slowed = throttle.devices(lab.folder)
@@ -123,7 +123,7 @@ async def test_a_limit_outlives_no_lab_even_one_whose_init_was_killed() -> None:
 
 
 @pytest.mark.slow
-async def test_a_device_with_a_limit_that_somebody_left_is_not_slow_in_a_new_lab() -> None:
+async def test_a_new_lab_clears_a_stale_limit_on_its_device() -> None:
     async with one_disk("first") as (lab, _host, disk):
         await disk.set_pace(SLOW)
         (device,) = throttle.devices(lab.folder)

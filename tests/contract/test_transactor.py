@@ -1,4 +1,4 @@
-"""Transactions against a real PostgreSQL: what is acknowledged is there, what failed is not, the rest is unknown."""
+"""Transactions on a real PostgreSQL: acknowledged ones are stored, failed ones are not, the rest are unknown."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_the_table_holds_what_was_acknowledged_and_nothing_that_failed(
     assert ("40001" in errors) == (level != "read-committed")
 
 
-def test_a_transaction_lost_before_its_commit_certainly_failed(postgres: Server, tmp_path: Path) -> None:
+def test_a_transaction_that_times_out_before_its_commit_has_failed(postgres: Server, tmp_path: Path) -> None:
     with load(postgres, tmp_path, query_timeout_s=1):
         wait_for(tmp_path, "ok", 50)
         with psycopg.connect(postgres.dsn) as blocker:
@@ -102,7 +102,7 @@ def test_a_transaction_lost_before_its_commit_certainly_failed(postgres: Server,
     assert not ops.outcome_is(Outcome.INFO).any()
 
 
-def test_a_transaction_lost_during_its_commit_is_unknown_and_a_cancelled_wait_local(
+def test_a_commit_that_times_out_is_unknown_and_a_cancelled_sync_wait_is_local(
     postgres: Server, tmp_path: Path
 ) -> None:
     """With no synchronous standby the commit of a write never ends."""

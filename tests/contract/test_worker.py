@@ -1,4 +1,4 @@
-"""The load worker against a real PostgreSQL: its acks are true and nothing it did is unrecorded."""
+"""The workload worker on a real PostgreSQL: acknowledged writes are stored, and every operation is recorded."""
 
 from __future__ import annotations
 
@@ -135,7 +135,7 @@ def test_killing_the_worker_loses_no_op_it_sent_and_no_ack_it_got(
     assert len(open_) <= 4
 
 
-def test_rows_without_the_end_of_the_reply_are_no_ack(postgres: Server, tmp_path: Path) -> None:
+def test_returned_rows_are_not_an_ack_until_the_commit_completes(postgres: Server, tmp_path: Path) -> None:
     """With no synchronous standby the commit never ends, though the server has sent the rows already."""
     set_up(postgres)
     postgres.query("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")
@@ -243,7 +243,7 @@ def backends(server: Server) -> int:
 
 
 @pytest.mark.alone
-def test_a_frozen_server_costs_time_outs_and_the_rate_is_on_record_in_full(
+def test_a_frozen_server_causes_timeouts_and_every_due_operation_is_recorded(
     postgres: Server, tmp_path: Path
 ) -> None:
     """Every due op is in the history: acknowledged, unknown, or not sent."""
@@ -350,7 +350,7 @@ def test_a_config_that_cannot_work_is_one_clear_error(tmp_path: Path) -> None:
         assert "secret" not in stderr
 
 
-def test_a_password_file_is_used_and_a_wrong_one_is_said(postgres: Server, tmp_path: Path) -> None:
+def test_the_password_comes_from_a_file_and_not_the_command_line(postgres: Server, tmp_path: Path) -> None:
     set_up(postgres)
     postgres.query("CREATE ROLE app LOGIN PASSWORD 'open sesame'")
     postgres.query("GRANT INSERT, SELECT ON outlast_append TO app")
