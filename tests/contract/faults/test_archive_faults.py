@@ -1,4 +1,4 @@
-"""What is done to backups, archive and data on a lab that has them keeps to what every fault promises."""
+"""Faults of backups, the archive and the data keep the fault contract."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def rows(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("name", ["backup", "mistake", "archive_silent", "archiver_pause", "archive_lost"])
-async def test_it_bites_when_it_was_done_and_only_then(name: str, archived: Cluster) -> None:
+async def test_an_effect_is_reported_only_after_the_injection(name: str, archived: Cluster) -> None:
     kind = fault(name)
     assert kind.unavailable_reason(archived) is None
     await rows(archived)
@@ -75,7 +75,7 @@ async def test_it_bites_when_it_was_done_and_only_then(name: str, archived: Clus
         await wait_for(lasting, 5, f"{name} to end")
 
 
-async def test_what_makes_no_sense_is_refused_before_anything_is_touched(archived: Cluster) -> None:
+async def test_invalid_parameters_are_rejected_and_leave_no_journal_entry(archived: Cluster) -> None:
     await rows(archived)
     for name, params, error in (
         ("mistake", {"table": "a; drop table b"}, ConfigError),

@@ -72,7 +72,7 @@ async def cancelled_once_written(cluster: Cluster, work: Coroutine[Any, Any, Any
 
 
 @pytest.mark.parametrize("name", ONE_OF_EACH.values(), ids=str)
-async def test_cancelled_in_the_middle_it_is_healed_by_another_process(name: str, cluster: Cluster) -> None:
+async def test_a_fault_cancelled_midway_is_healed_by_another_process(name: str, cluster: Cluster) -> None:
     kind = fault(name)
     cannot(kind.unavailable_reason(cluster))
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)

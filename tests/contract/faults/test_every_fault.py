@@ -114,7 +114,7 @@ class TestEveryFault(FaultContract):
 
 
 @pytest.mark.parametrize(("runtime", "fault"), cases(lambda _runtime, _name: False, only="host_power_off"))
-async def test_two_healings_at_once_switch_a_host_on_once(fault: Fault, cluster: Cluster) -> None:
+async def test_two_concurrent_healings_power_a_host_on_once(fault: Fault, cluster: Cluster) -> None:
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     await TestEveryFault().before(fault, cluster)
     targets = await resolve("one-standby", cluster, random.Random(7))

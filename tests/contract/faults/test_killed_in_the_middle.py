@@ -1,4 +1,4 @@
-"""A tool that is killed while it injects leaves nothing that another process can't heal from what is written down."""
+"""If Outlast is killed during an injection, another process can heal the fault from the journal."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def inject_and_never_heal(name: str, targets: tuple[str, ...], cluster: Cluster)
 
 
 @pytest.mark.parametrize("name", [one.name for one in faults()])
-def test_it_is_healed_from_its_journal(name: str, cluster: Cluster) -> None:
+def test_a_fault_is_healed_from_its_journal_after_the_injector_is_killed(name: str, cluster: Cluster) -> None:
     kind = fault(name)
     cannot(kind.unavailable_reason(cluster))
 

@@ -1,4 +1,4 @@
-"""A pause of replay lasts, and one that a manager has undone is not taken for one that lasts."""
+"""The replay pause fault lasts under Patroni, which undoes a plain pause."""
 
 from __future__ import annotations
 

@@ -127,7 +127,7 @@ def doctor() -> tuple[int, dict[str, Any]]:
         ({"namespace": "gone"}, "namespace gone"),
     ],
 )
-def test_what_the_file_names_and_is_gone_is_reported(
+def test_a_missing_context_secret_key_or_pod_is_reported(
     orders: Orders, changes: dict[str, str], message: str
 ) -> None:
     orders.record("load", "faults=pod_delete", **changes)
@@ -189,7 +189,7 @@ def test_an_api_server_that_is_down_is_reported(orders: Orders) -> None:
         orders.refuses_drill("the API server is unreachable")
 
 
-def test_a_call_to_an_api_server_that_hangs_is_given_up(namespace: str) -> None:
+def test_a_call_to_a_hanging_api_server_times_out(namespace: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         point_context_at(f"https://127.0.0.1:{silent.getsockname()[1]}")
         with pytest.raises(KubectlError, match=r"the API server is unreachable.*no response within"):

@@ -137,7 +137,9 @@ async def test_a_cordon_is_undone_with_its_marks(api_server: Api, kubectl: Kubec
 
 
 @pytest.mark.parametrize("when", ["before", "afterwards"])
-async def test_somebody_elses_cordon_stays(api_server: Api, kubectl: Kubectl, node: str, when: str) -> None:
+async def test_another_partys_cordon_is_not_lifted(
+    api_server: Api, kubectl: Kubectl, node: str, when: str
+) -> None:
     if when == "before":
         api_server.kubectl("cordon", node)
     await cordon.cordon(kubectl, node, "mine")

@@ -1,4 +1,4 @@
-"""Every condition on real wires: measured, proven by its fault, gone after healing, told when not there."""
+"""Every network condition on real links: it is measured, verified by its fault, and gone after healing."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ async def is_clear(cluster, source: str, destination: str) -> bool:
 
 
 @every_fault
-async def test_it_bites_on_the_targets_links_alone_and_is_gone_after_healing(
+async def test_a_fault_affects_only_the_targets_links_and_is_gone_after_healing(
     make_cluster, fault, params
 ) -> None:
     async with make_cluster() as cluster:
@@ -98,7 +98,9 @@ async def test_it_bites_on_the_targets_links_alone_and_is_gone_after_healing(
 
 
 @one_of_each_mechanism
-async def test_rules_that_the_kernel_never_got_are_told(make_cluster, monkeypatch, fault, params) -> None:
+async def test_no_effect_is_reported_if_the_kernel_never_got_the_rules(
+    make_cluster, monkeypatch, fault, params
+) -> None:
     async with make_cluster() as cluster:
         kept: list[Rule] = []
 
@@ -116,7 +118,7 @@ async def test_rules_that_the_kernel_never_got_are_told(make_cluster, monkeypatc
 
 
 @one_of_each_mechanism
-async def test_a_host_that_comes_back_is_under_it_again(make_cluster, fault, params) -> None:
+async def test_a_fault_survives_a_host_restart(make_cluster, fault, params) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(fault, ONE, peers=TWO, **params)
         for host in (ONE, TWO):
@@ -128,7 +130,7 @@ async def test_a_host_that_comes_back_is_under_it_again(make_cluster, fault, par
         assert await is_clear(cluster, ONE, TWO)
 
 
-async def test_it_can_be_healed_while_its_host_is_off(make_cluster) -> None:
+async def test_a_fault_can_be_healed_while_its_host_is_off(make_cluster) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(NetDelay(), ONE)
         await cluster.lab.hosts[ONE].power_off()
@@ -138,7 +140,7 @@ async def test_it_can_be_healed_while_its_host_is_off(make_cluster) -> None:
         assert await is_clear(cluster, ONE, TWO)
 
 
-async def test_one_direction_alone_is_delayed(make_cluster) -> None:
+async def test_a_delay_can_apply_to_one_direction(make_cluster) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(NetDelay(), ONE, direction="in", delay_ms=50)
         net = cluster.lab.net
@@ -147,7 +149,7 @@ async def test_one_direction_alone_is_delayed(make_cluster) -> None:
         await cluster.heal(NetDelay(), injection)
 
 
-async def test_one_port_alone_is_delayed(make_cluster) -> None:
+async def test_a_delay_can_apply_to_selected_ports(make_cluster) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(NetDelay(), ONE, ports="5432, 2379", delay_ms=50)
         net = cluster.lab.net
@@ -175,7 +177,7 @@ async def test_several_faults_on_one_link_add_up_and_heal_one_by_one(make_cluste
         assert await is_clear(cluster, ONE, TWO)
 
 
-async def test_packets_in_flight_when_it_is_healed_arrive(make_netns_cluster) -> None:
+async def test_packets_in_flight_arrive_after_healing(make_netns_cluster) -> None:
     async with make_netns_cluster() as cluster:
         injection = await cluster.inject(NetDelay(), ONE, delay_ms=60_000)
         probing = asyncio.create_task(cluster.lab.net.probe(TWO, ONE, count=50, patience_ms=2000))
@@ -184,7 +186,7 @@ async def test_packets_in_flight_when_it_is_healed_arrive(make_netns_cluster) ->
         assert (await probing).received == 50
 
 
-async def test_a_short_delay_is_netems_where_the_kernel_has_it_and_healing_loses_no_packet(
+async def test_a_short_delay_uses_netem_if_available_and_healing_loses_no_packet(
     make_netns_cluster,
 ) -> None:
     async with make_netns_cluster() as cluster:
@@ -200,7 +202,7 @@ async def test_a_short_delay_is_netems_where_the_kernel_has_it_and_healing_loses
         assert (await stream).received == 100
 
 
-async def test_death_of_what_holds_packets_back_is_loud_and_lets_packets_pass(make_netns_cluster) -> None:
+async def test_a_dead_queue_worker_is_reported_and_lets_packets_pass(make_netns_cluster) -> None:
     async with make_netns_cluster() as cluster:
         injection = await cluster.inject(NetDelay(), ONE, direction="in", delay_ms=2 * NETEM_DELAY_MS_MAX)
         await until_async(lambda: queue_workers(cluster), "what holds packets back to have its name")

@@ -32,7 +32,7 @@ any_net = pytest.mark.parametrize("make_net", NETS)
 
 
 @any_net
-async def test_rules_get_ids_of_their_own_before_they_come_into_force(
+async def test_rules_get_unique_ids_before_they_are_applied(
     make_net: NetMaker, request: pytest.FixtureRequest
 ) -> None:
     async with make_net(request) as net:
@@ -52,7 +52,7 @@ async def test_rules_get_ids_of_their_own_before_they_come_into_force(
 
 
 @any_net
-async def test_healing_removes_what_is_asked_for_and_can_be_asked_for_again(
+async def test_healing_removes_only_the_given_rules_and_is_idempotent(
     make_net: NetMaker, request: pytest.FixtureRequest
 ) -> None:
     async with make_net(request) as net:
@@ -68,7 +68,7 @@ async def test_healing_removes_what_is_asked_for_and_can_be_asked_for_again(
 
 
 @any_net
-async def test_a_rule_is_met_in_its_direction_alone(
+async def test_a_rule_applies_in_only_one_direction(
     make_net: NetMaker, request: pytest.FixtureRequest
 ) -> None:
     async with make_net(request) as net:

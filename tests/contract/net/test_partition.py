@@ -1,4 +1,4 @@
-"""Partitions on real wires: what is cut is cut, what is not is not, and nothing stays."""
+"""Partitions on real links cut exactly the intended links, and healing restores them."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def both(*pairs: tuple[str, str]) -> tuple[tuple[str, str], ...]:
         ({"kind": "one-way-in", "clients": "cut"}, ((TWO, ONE), (DCS, ONE), (CLIENT, ONE))),
     ],
 )
-async def test_exactly_the_links_of_the_kind_are_cut_and_open_again(make_cluster, params, cut) -> None:
+async def test_each_kind_cuts_exactly_its_links_until_it_is_healed(make_cluster, params, cut) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(PARTITION, ONE, **params)
         assert await open_links(cluster) == links_without(*cut)
@@ -66,7 +66,7 @@ async def test_a_partition_by_port_leaves_other_ports_alone(make_cluster, kind, 
         assert await cluster.reaches(ONE, other, port)
 
 
-async def test_a_host_that_comes_back_is_still_cut_off(make_cluster) -> None:
+async def test_a_partition_survives_a_host_restart(make_cluster) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(PARTITION, ONE)
         await cluster.lab.hosts[ONE].power_off()
@@ -77,7 +77,7 @@ async def test_a_host_that_comes_back_is_still_cut_off(make_cluster) -> None:
         assert await open_links(cluster) == links_without()
 
 
-async def test_the_tool_still_reaches_a_host_that_is_cut_off_from_all(make_cluster) -> None:
+async def test_outlast_still_reaches_an_isolated_host(make_cluster) -> None:
     async with make_cluster() as cluster:
         await cluster.inject(PARTITION, ONE, clients="cut")
         with pytest.raises(ConnectionError, match="Errno 111"):
@@ -111,7 +111,7 @@ async def test_two_labs_do_not_disturb_each_other(make_cluster) -> None:
         assert await open_links(here) == links_without(*both((ONE, TWO), (ONE, DCS)))
 
 
-async def test_an_injection_that_did_nothing_is_told(make_cluster, monkeypatch) -> None:
+async def test_an_injection_that_did_nothing_reports_no_effect(make_cluster, monkeypatch) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(PARTITION, ONE)
         await cluster.lab.net.heal()  # as if it had never been injected

@@ -1,4 +1,4 @@
-"""Resets on real connections: those between the hosts in question break, others live."""
+"""Resets break the targets' real connections and no others."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ async def talk(cluster, source: str, destination: str, patience_s: float) -> asy
     return task
 
 
-async def test_the_targets_connections_break_and_others_live(make_cluster) -> None:
+async def test_a_reset_breaks_only_the_targets_connections(make_cluster) -> None:
     async with make_cluster() as cluster:
         for name in (ONE, DCS):
             await cluster.lab.hosts[name].spawn(
@@ -80,7 +80,7 @@ async def listening(cluster, name: str) -> None:
     await until_async(answers, f"{name} to listen", 10)
 
 
-async def test_a_reset_that_did_not_happen_is_told(make_cluster, monkeypatch) -> None:
+async def test_a_reset_that_did_not_happen_reports_no_effect(make_cluster, monkeypatch) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(RESET, ONE)
         assert (await cluster.effect(RESET, injection)).bit is False, "there was no connection"

@@ -1,4 +1,4 @@
-"""A campaign's page in a real browser: its bars are its figures, and it runs nobody's text."""
+"""A campaign's page in a real browser: the bars match the figures, and user text is never executed."""
 
 from __future__ import annotations
 

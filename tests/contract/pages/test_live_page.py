@@ -1,4 +1,4 @@
-"""The live page in a real browser, over a real cluster: what it shows, what it does, and whom it refuses."""
+"""The live page in a real browser, on a real cluster: its display, its actions and its access control."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ def test_a_drill_is_started_watched_and_stopped(open_page: OpenPage, served: Ser
     assert not list((served.state / "labs/lab/injections").glob("*.json"))
 
 
-def test_a_wrong_token_is_refused_and_shown_nothing(open_page: OpenPage, served: Served) -> None:
+def test_a_wrong_token_is_rejected_and_reveals_nothing(open_page: OpenPage, served: Served) -> None:
     page = open_page(f"{served.url}#token=not-the-token")
     page.wait_for_selector("#gate-error:has-text('invalid token')")
     assert not page.locator("#house").is_visible()
@@ -186,7 +186,7 @@ def test_hostile_text_is_shown_and_never_run(open_page: OpenPage, served: Served
     (served.state / "labs/lab" / POINTER).unlink()
 
 
-def test_its_token_is_in_no_log_and_the_port_is_this_machines_alone(served: Served) -> None:
+def test_the_token_is_not_leaked_and_the_server_listens_only_on_loopback(served: Served) -> None:
     assert served.token not in served.log.read_text()
     port = served.url.rsplit(":", 1)[1].strip("/")
     listening = Path("/proc/net/tcp").read_text().splitlines()
@@ -201,7 +201,7 @@ def test_its_token_is_in_no_log_and_the_port_is_this_machines_alone(served: Serv
             assert served.token.encode() not in (folder / "cmdline").read_bytes()
 
 
-def test_without_a_token_it_shows_and_does_nothing(served: Served, tmp_path: Path) -> None:
+def test_without_a_token_the_server_is_read_only(served: Served, tmp_path: Path) -> None:
     with serving(served.state, "--no-token") as open_to_all:
         assert open_to_all.token is None
         assert open_to_all.ask("api/v1/labs", Authorization="")[1] == {"labs": ["lab"]}

@@ -1,4 +1,4 @@
-"""The live page in a real browser and without a lab: what it shows before it knows anything, and what fits a phone."""
+"""The live page in a real browser, without a lab: its initial state and its layout on a phone."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def test_the_page_connects_until_there_is_something_to_show(open_page: OpenPage,
     assert page.locator("#panels").is_visible()
 
 
-def test_no_length_of_time_is_less_than_none(open_page: OpenPage, empty: Served) -> None:
+def test_a_duration_is_never_shown_as_negative(open_page: OpenPage, empty: Served) -> None:
     page = told_page(open_page, empty)
     run = Live("r", "lab", "d", "patroni", "load", now_ns(), 1.0, 10.0, ok=5, outage_s=-0.004)
     say(page, "hello", hello(replace(LOOKED, run=run)))
@@ -148,7 +148,7 @@ def test_charts_have_a_time_axis_and_show_what_a_run_recorded_before_the_server_
     assert throughput.locator(".band").count() == 0
 
 
-def test_the_badge_says_what_the_table_says(open_page: OpenPage, empty: Served) -> None:
+def test_the_health_badge_matches_the_node_table(open_page: OpenPage, empty: Served) -> None:
     page = told_page(open_page, empty)
     silent = LOOKED.with_node(replace(LOOKED.nodes[1], role="silent"))
     say(page, "hello", hello(silent))
@@ -159,7 +159,7 @@ def test_the_badge_says_what_the_table_says(open_page: OpenPage, empty: Served) 
     assert "accept writes" in page.locator("#whole.bad").inner_text()
 
 
-def test_tables_fit_a_phone_and_say_what_each_figure_is(open_page: OpenPage, empty: Served, axe: str) -> None:
+def test_tables_fit_a_phone_and_label_each_figure(open_page: OpenPage, empty: Served, axe: str) -> None:
     page = told_page(open_page, empty, width=PHONE_PX)
     say(page, "hello", hello(LOOKED))
     for table in ("#nodes", "#runs"):

@@ -1,4 +1,4 @@
-"""The report in a real browser: it says what the JSON says, shows faults where they were, and runs nobody's text."""
+"""The report in a real browser: it matches the JSON, draws faults at their times, and never executes user text."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def page_file(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str,
     return folder / "run.html", paged(stored_run(folder / "run", partition_history()), folder / "run.html")
 
 
-def test_figures_are_the_jsons(open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]) -> None:
+def test_the_figures_match_the_json(open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]) -> None:
     page = open_page(page_file[0])
     run = page_file[1]
     for name in ("outage_s", "acked_lost", "two_writers_s", "availability", "rejoin_s"):
@@ -63,7 +63,7 @@ def test_a_reader_learns_which_writes_were_lost_when_and_why(
 
 
 @pytest.mark.parametrize("zoomed", [False, True])
-def test_the_band_stands_where_the_fault_was(
+def test_the_fault_band_spans_the_time_of_the_fault(
     open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]], zoomed: bool
 ) -> None:
     page = open_page(page_file[0])
@@ -81,7 +81,7 @@ def test_the_band_stands_where_the_fault_was(
     assert band["width"] == pytest.approx((HEALED_S - FAULT_S) * per_s, abs=3)
 
 
-def test_lost_acks_lie_on_the_lane_of_the_node_that_gave_them(
+def test_lost_writes_are_drawn_in_the_lane_of_the_node_that_acknowledged_them(
     open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]
 ) -> None:
     page = open_page(page_file[0])
@@ -129,7 +129,7 @@ def test_a_single_operation_can_be_found_under_the_pointer(
     assert "pg-node-1, timeline 1" in words.inner_text()
 
 
-def test_nothing_is_asked_of_any_network(
+def test_the_page_makes_no_network_requests(
     open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]
 ) -> None:
     page = open_page(page_file[0])
@@ -146,7 +146,7 @@ def test_it_reads_without_scripts(open_page: OpenPage, page_file: tuple[Path, di
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(1280, "light"), (390, "dark")])
-def test_axe_finds_nothing_serious(
+def test_axe_finds_no_serious_accessibility_problem(
     open_page: OpenPage, axe: str, page_file: tuple[Path, dict[str, JSON]], width: int, scheme: str
 ) -> None:
     page = open_page(page_file[0], width=width, scheme=scheme)
@@ -155,7 +155,7 @@ def test_axe_finds_nothing_serious(
     assert serious(page, axe) == []
 
 
-def test_on_paper_there_are_no_buttons_and_no_zoom(
+def test_the_print_layout_has_no_buttons_and_no_zoom(
     open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]
 ) -> None:
     page = open_page(page_file[0])
@@ -166,7 +166,7 @@ def test_on_paper_there_are_no_buttons_and_no_zoom(
     assert canvas["width"] == pytest.approx(plot["width"], abs=1)
 
 
-def test_the_raw_data_come_out_as_they_went_in(
+def test_the_downloaded_data_matches_the_run(
     open_page: OpenPage, page_file: tuple[Path, dict[str, JSON]]
 ) -> None:
     page = open_page(page_file[0])
@@ -228,7 +228,7 @@ def test_a_cycle_of_transactions_is_drawn(open_page: OpenPage, tmp_path: Path) -
     assert "T1" in cycle.inner_text()
 
 
-def test_an_op_that_fits_nowhere_is_drawn_among_the_others(open_page: OpenPage, tmp_path: Path) -> None:
+def test_a_non_linearizable_operation_is_highlighted(open_page: OpenPage, tmp_path: Path) -> None:
     rows = [Row(1, 0.0, 0.5), Row(2, 1.0, 0.5), Row(1, 2.0, 0.5)]
     history = single_column(rows, ["1", "2", "1"], "write", [0, 0, 0])
     ops = replace(

@@ -33,7 +33,7 @@ def _test_rules(folder: Path) -> subprocess.CompletedProcess[str]:
 
 
 @needs_promtool
-def test_every_alert_fires_on_its_cause_and_stays_quiet_without() -> None:
+def test_every_alert_fires_only_on_its_cause() -> None:
     done = _test_rules(RULES)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -106,7 +106,7 @@ def test_alertmanager_takes_its_configuration(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_services_that_a_cluster_has_keep_their_names_and_addresses() -> None:
+def test_adding_monitoring_keeps_the_names_and_addresses_of_existing_services() -> None:
     spec = with_monitoring(load_cluster("pg_auto_failover"))
     there = {one.kind: (one.name, one.address) for one in spec.services}
     assert there["exporter"] == ("postgres-exporter", "172.28.0.20")

@@ -9,7 +9,9 @@ from skips import needs
 
 
 @needs("haproxy")
-def test_the_command_writes_a_folder_or_stdout_and_a_run_still_needs_no_word(tmp_path: Path) -> None:
+def test_export_config_writes_a_directory_or_stdout_and_run_stays_the_default_subcommand(
+    tmp_path: Path,
+) -> None:
     done = outlast_in_process(
         "export", "config", "patroni-3dcs", "--set", "sync=off", "-o", str(tmp_path / "made")
     )

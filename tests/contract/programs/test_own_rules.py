@@ -12,7 +12,7 @@ from outlast.plugins.monitoring.rule_file import read_rule_file
 
 
 @needs("promtool")
-def test_what_prometheus_itself_would_refuse_is_refused_in_its_words(tmp_path: Path) -> None:
+def test_an_invalid_rule_is_rejected_with_the_error_from_prometheus(tmp_path: Path) -> None:
     path = tmp_path / "rules.yml"
     path.write_text("groups: [{name: g, rules: [{alert: A, expr: 'up + ==  0'}]}]")
     with pytest.raises(ConfigError, match="unexpected"):

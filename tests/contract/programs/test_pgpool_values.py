@@ -95,7 +95,7 @@ def test_no_value_of_a_switch_is_refused(tmp_path):
 
 
 @pytest.mark.parametrize("value", ["on", "off", "OFF", "f", "no", "0", "2", "disabled", "none", ""])
-def test_a_switch_is_on_unless_it_is_a_word_for_off(tmp_path, value):
+def test_a_boolean_is_true_unless_it_spells_false(tmp_path, value):
     has_watchdog = "pgpool_node_id" in messages(tmp_path, {"use_watchdog": value})
     assert has_watchdog == (as_boolean(value) is not False)
 

@@ -27,7 +27,7 @@ def patroni(spec: ClusterSpec, tmp_path: Path) -> PatroniCluster:
 
 @needs("haproxy")
 @pytest.mark.parametrize("checked_by", [PatroniCluster, ServerGroup])
-def test_haproxy_takes_the_configuration_that_we_write(checked_by: type, tmp_path: Path) -> None:
+def test_haproxy_accepts_the_generated_configuration(checked_by: type, tmp_path: Path) -> None:
     spec = load_cluster("patroni-3dcs")
     cluster = checked_by(FakeLab(tmp_path), spec, Credentials({}, tmp_path))
     text = haproxy_config(cluster, spec.services[0])
@@ -42,7 +42,7 @@ def test_haproxy_takes_the_configuration_that_we_write(checked_by: type, tmp_pat
 
 
 @needs("haproxy")
-def test_haproxy_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> None:
+def test_the_users_haproxy_settings_apply_and_rejected_ones_are_reported() -> None:
     services = "services=[{name: h, kind: haproxy}]"
     own = [
         "haproxy.inter=3s",
@@ -61,7 +61,7 @@ def test_haproxy_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> No
 
 
 @needs("pgbouncer")
-def test_pgbouncer_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> None:
+def test_the_users_pgbouncer_settings_apply_and_rejected_ones_are_reported() -> None:
     both = "services=[{name: h, kind: haproxy}, {name: p, kind: pgbouncer}]"
     spec = load_cluster("patroni", [both, "pgbouncer.pool_mode=session"])
     text = pgbouncer_config(spec, spec.services[1], "/users")

@@ -146,7 +146,9 @@ def broken_endpoint(request: pytest.FixtureRequest) -> Iterator[str]:
     server.shutdown()
 
 
-def test_broken_store_costs_a_warning_and_no_message(tmp_path: Path, broken_endpoint: str) -> None:
+def test_a_broken_object_store_logs_a_warning_and_does_not_block_writes(
+    tmp_path: Path, broken_endpoint: str
+) -> None:
     with LocalCluster(tmp_path, 1, settings=settings(broken_endpoint, "b")).start() as cluster:
         cluster.leader()
         for _ in range(3):
@@ -159,7 +161,7 @@ def test_broken_store_costs_a_warning_and_no_message(tmp_path: Path, broken_endp
         assert node.ask("GET", "/health")[0] == 200
 
 
-def test_rubbish_in_the_bucket_is_never_restored(endpoint: str, tmp_path: Path) -> None:
+def test_a_corrupt_snapshot_in_the_bucket_is_never_restored(endpoint: str, tmp_path: Path) -> None:
     client = boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1")
     client.create_bucket(Bucket="rubbish")
     bucket = Bucket(ObjectStoreSettings(backend="s3", s3_bucket="rubbish", s3_endpoint_url=endpoint), "zstd")

@@ -227,7 +227,7 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
     yield all_of_them
 
 
-def test_topic_setting_that_is_not_served_is_refused_in_words(cluster: LocalCluster) -> None:
+def test_an_unsupported_topic_setting_is_rejected_with_a_reason(cluster: LocalCluster) -> None:
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     kept = {"retention.ms": "60000", "min.insync.replicas": "2"}
     for name, config, words in (

@@ -40,7 +40,7 @@ EXPECTED = [payload(number) for number in range(COUNT)]
 
 
 @pytest.mark.parametrize("idempotent", [False, True])
-def test_aiokafka(cluster: LocalCluster, idempotent: bool) -> None:
+def test_aiokafka_loses_nothing_across_a_leader_kill(cluster: LocalCluster, idempotent: bool) -> None:
     topic = f"aiokafka-{idempotent}"
 
     async def scenario() -> list[bytes]:
@@ -83,7 +83,7 @@ def test_aiokafka(cluster: LocalCluster, idempotent: bool) -> None:
 
 
 @pytest.mark.parametrize("idempotent", [False, True])
-def test_confluent_kafka(cluster: LocalCluster, idempotent: bool) -> None:
+def test_confluent_kafka_loses_nothing_across_a_leader_kill(cluster: LocalCluster, idempotent: bool) -> None:
     topic = f"confluent-{idempotent}"
     errors: list[object] = []
     producer = confluent_kafka.Producer(
@@ -120,7 +120,7 @@ def test_confluent_kafka(cluster: LocalCluster, idempotent: bool) -> None:
     assert (low, high) == (0, len(found))
 
 
-def test_kafka_python(cluster: LocalCluster) -> None:
+def test_kafka_python_loses_nothing_across_a_leader_kill(cluster: LocalCluster) -> None:
     producer = kafka.KafkaProducer(
         bootstrap_servers=cluster.bootstrap.split(","), acks="all", retries=50, max_block_ms=20_000
     )
@@ -151,7 +151,7 @@ def test_kafka_python(cluster: LocalCluster) -> None:
 
 
 @needs("kcat")
-def test_kcat(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_kcat_loses_nothing_across_a_leader_kill(cluster: LocalCluster, tmp_path: Path) -> None:
     text = b"\n".join(EXPECTED) + b"\n"
     half = len(b"\n".join(EXPECTED[: COUNT // 2])) + 1
     produce = ["kcat", "-b", cluster.bootstrap, "-P", "-t", "kcat", "-p", "0", "-X", "acks=all"]

@@ -1,4 +1,4 @@
-"""A node whose messages changed on disk while it was down stops, whoever comes to them first, and stays down."""
+"""A node stops, and stays down, when the scrubber or a consumer finds messages that were damaged on disk."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MESSAGES = 4
 
 
 @pytest.mark.parametrize("finder", ["scrubber", "consumer"])
-def test_damage_that_the_start_did_not_read_stops_the_node(finder: str, tmp_path: Path) -> None:
+def test_damage_found_after_startup_stops_the_node(finder: str, tmp_path: Path) -> None:
     environment = planted(tmp_path, NO_SCRUBBER if finder == "consumer" else "")
     with LocalCluster(tmp_path, 1, environment=environment) as cluster:
         make_topic(cluster.start())

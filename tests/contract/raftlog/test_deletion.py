@@ -21,7 +21,7 @@ def result(futures: dict[Any, Any]) -> Any:
     return future.result(scaled(20))
 
 
-def test_what_is_deleted_leaves_every_disk_and_stays_deleted(tmp_path: Path) -> None:
+def test_deleted_data_is_removed_from_every_disk_and_stays_deleted(tmp_path: Path) -> None:
     settings = f"{QUICK_SNAPSHOTS}\nkeep_entries_max = 0\n[kafka]\nretention_check_s = 0.2\nauto_create_topics = false"
 
     def files() -> list[str]:

@@ -52,7 +52,7 @@ def test_pipelined_batches_may_follow_a_first_one_that_is_not_applied_yet(tmp_pa
 
 
 @pytest.mark.slow
-def test_librdkafka_goes_on_with_its_sequence_in_a_topic_that_was_made_again(tmp_path: Path) -> None:
+def test_librdkafka_continues_its_sequence_in_a_recreated_topic(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 1).start() as cluster, connect(cluster.leader().kafka) as connection:
         make_topic(cluster)
         writer = Writer(cluster, idempotent=True)

@@ -81,7 +81,7 @@ def test_real_consumer_reads_in_its_own_rack(racks: LocalCluster) -> None:
         until(is_served_nearby, "the follower to serve the consumer")
 
 
-def test_nobody_is_sent_to_a_member_that_would_not_answer(racks: LocalCluster) -> None:
+def test_consumers_are_not_redirected_to_an_unresponsive_member(racks: LocalCluster) -> None:
     with connect(lead(racks, BOUNDED).kafka) as connection:
         until(lambda: fetch(connection, 0, "rack-3").preferred_read_replica == 3, "a redirect")
         assert {fetch(connection, 0, f"rack-{number}").preferred_read_replica for number in (1, 2, 9)} == {-1}

@@ -45,7 +45,7 @@ def cut_the_log(cluster: LocalCluster) -> None:
     wait_for("the log to be cut", lambda: (now := leader.status())["first_index"] > now["snapshot_index"])
 
 
-def test_a_state_larger_than_a_frame_reaches_a_follower_and_stalls_nobody(tmp_path: Path) -> None:
+def test_a_snapshot_larger_than_a_frame_reaches_a_follower_without_stalls(tmp_path: Path) -> None:
     with LocalCluster(
         tmp_path, profile="default", settings=SETTINGS, environment=planted(tmp_path, WATCH)
     ) as cluster:

@@ -1,4 +1,4 @@
-"""A listener lets go of connections whose other end has vanished without a word."""
+"""A listener closes connections whose peer has vanished."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def go_deaf(connection: socket.socket) -> None:
     )
 
 
-def test_a_vanished_end_is_dropped_and_a_silent_one_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keepalive_drops_a_vanished_peer_and_keeps_an_idle_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(listener, "KEEPALIVE", dict.fromkeys(listener.KEEPALIVE, 1))
     address = f"127.0.0.1:{free_ports(1)[0]}"
 

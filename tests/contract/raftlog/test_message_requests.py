@@ -59,7 +59,7 @@ def test_a_compacted_topic_refuses_a_record_without_a_key(kafka: KafkaSession) -
     assert results == [KafkaError.INVALID_RECORD, None]
 
 
-def test_a_consumer_gets_nothing_until_its_min_bytes_are_there(kafka: KafkaSession) -> None:
+def test_a_fetch_waits_until_min_bytes_are_available(kafka: KafkaSession) -> None:
     topic = filled(kafka, batch())
     patient = {"fetch.min.bytes": 5000, "fetch.wait.max.ms": 200_000, "socket.timeout.ms": 300_000}
     with closing(Consumer(settings(kafka.cluster) | patient | {"group.id": topic})) as consumer:

@@ -21,7 +21,7 @@ from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 
 @pytest.mark.alone
-def test_leader_kill_loses_nothing_and_a_new_one_rules_in_time(cluster: LocalCluster) -> None:
+def test_a_leader_kill_loses_nothing_and_a_new_leader_is_elected_in_time(cluster: LocalCluster) -> None:
     make_topic(cluster)
     writer = Writer(cluster)
     writer.write(300)
@@ -170,7 +170,7 @@ def test_registers_are_linearizable_through_any_node(cluster: LocalCluster) -> N
     assert follower.ask("GET", "/kv/none")[0] == 404
 
 
-def test_documented_metrics_are_there_with_node_id(cluster: LocalCluster) -> None:
+def test_the_documented_metrics_are_exported_with_the_node_id(cluster: LocalCluster) -> None:
     make_topic(cluster)
     Writer(cluster).write(20)
     leader = cluster.leader()
@@ -197,7 +197,7 @@ GARBAGE = {
 }
 
 
-def test_garbage_costs_its_connection_and_nothing_else(cluster: LocalCluster) -> None:
+def test_garbage_input_does_not_disturb_the_cluster(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     for name, garbage in GARBAGE.items():
         for address in (leader.kafka, leader.peer, leader.admin):
@@ -225,7 +225,7 @@ def request(key: int, version: int, body: bytes) -> bytes:
     return struct.pack(">ihhih", 10 + len(body), key, version, 1, -1) + body
 
 
-def test_client_that_does_not_read_is_not_read_from(cluster: LocalCluster) -> None:
+def test_a_client_that_does_not_read_gets_backpressure(cluster: LocalCluster) -> None:
     make_topic(cluster)
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "linger.ms": 5})
     for _ in range(80):

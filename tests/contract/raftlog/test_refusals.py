@@ -1,4 +1,4 @@
-"""What a node can't serve safely it refuses, with a reason and what to do: others' data, damage, an emptied disk."""
+"""A node refuses, with a reason and a remedy, another node's data, a damaged log and a wiped disk."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_more_partitions_than_descriptors_stop_no_node(tmp_path: Path) -> None:
         assert all(node.running for node in cluster.nodes.values())
 
 
-def test_emptied_disk_counts_for_nothing_until_it_is_replaced(tmp_path: Path) -> None:
+def test_a_node_with_a_wiped_disk_is_refused_until_it_is_replaced(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, profile="default", settings=QUICK_SNAPSHOTS).start() as cluster:
         make_topic(cluster)
         cluster.wait_equal()
@@ -150,7 +150,7 @@ def test_emptied_disk_counts_for_nothing_until_it_is_replaced(tmp_path: Path) ->
         assert cluster.leader().status()["voters"] == [1, 2, 3]
 
 
-def test_bad_config_is_bad_usage(tmp_path: Path) -> None:
+def test_an_invalid_config_exits_64(tmp_path: Path) -> None:
     path = tmp_path / "node.toml"
     path.write_text("cluster = 1")
     checked = cli("check-config", "--config", str(path))

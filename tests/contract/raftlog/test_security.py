@@ -264,7 +264,7 @@ def test_wrong_password_and_unknown_user_fail_alike(
         )
 
 
-def test_half_a_login_is_none(cluster: LocalCluster) -> None:
+def test_a_request_during_an_unfinished_login_closes_the_connection(cluster: LocalCluster) -> None:
     with connect(cluster.leader().kafka, tls()) as connection:
         ask(connection, "sasl_handshake", mechanism="SCRAM-SHA-256")
         assert not errors(ask(connection, "sasl_authenticate", auth_bytes=b"n,,n=root,r=abc"))
@@ -301,7 +301,7 @@ def test_metadata_and_broker_settings_follow_the_acls(cluster: LocalCluster) -> 
         assert errors(ask(reader, "delete_topics", **about("acl"))) == {"UNKNOWN_TOPIC_OR_PARTITION"}
 
 
-def test_every_request_needs_its_operation_and_no_other_will_do(cluster: LocalCluster) -> None:
+def test_every_request_requires_exactly_its_acl_operation(cluster: LocalCluster) -> None:
     free = {"api_versions", "sasl_handshake", "sasl_authenticate", "list_groups"}
     assert set(" ".join(NEEDS.values()).split()) | free == set(KEYS), "a new request needs an ACL"
     address = cluster.leader().kafka
@@ -345,7 +345,7 @@ def test_an_idempotent_producer_needs_write_access_to_some_topic(cluster: LocalC
             assert errors(ask(connection, "init_producer_id", transactional_id=None)) == expected
 
 
-def test_what_is_denied_is_neither_done_nor_shown(cluster: LocalCluster) -> None:
+def test_a_denied_request_changes_nothing_and_reveals_nothing(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     with logged_in(cluster, "root") as root, logged_in(cluster, "app") as app:
         for api in ("create_topics", "produce", "offset_commit"):
@@ -451,7 +451,7 @@ def test_sighup_revokes_a_user_and_survives_a_broken_file(cluster: LocalCluster)
     logged_in(cluster, "successor").close()
 
 
-def test_unfinished_handshakes_are_bounded_and_keep_nobody_out(cluster: LocalCluster) -> None:
+def test_unfinished_handshakes_are_bounded_and_do_not_block_logins(cluster: LocalCluster) -> None:
     address = cluster.leader().kafka
     with contextlib.ExitStack() as stack:
         idle = select.poll()
@@ -461,7 +461,7 @@ def test_unfinished_handshakes_are_bounded_and_keep_nobody_out(cluster: LocalClu
         assert len(idle.poll(0)) >= 9
 
 
-def test_answers_that_are_not_read_count_under_tls_too(cluster: LocalCluster) -> None:
+def test_unread_responses_cause_backpressure_under_tls_too(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     with logged_in(cluster, "root") as root:
         ask(root, "create_topics", **about("large"))

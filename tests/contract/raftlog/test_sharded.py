@@ -171,7 +171,7 @@ def test_change_of_topics_is_not_acknowledged_while_a_shard_lacks_it(tmp_path: P
         assert sorted(found(ask(connection, "metadata", name="t"), "leader_id")) == [-1, 1]
 
 
-def test_transactions_are_refused_in_words(tmp_path: Path) -> None:
+def test_transactions_are_rejected_with_a_reason(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 1, top="shards = 2").start() as cluster:
         with connect(cluster.leader().kafka) as connection:
             for api in ("init_producer_id", "add_partitions_to_txn", "end_txn"):
@@ -228,7 +228,7 @@ def test_every_shard_follows_as_nodes_are_added_replaced_and_removed(tmp_path: P
 
 
 @pytest.mark.slow
-def test_wiped_node_helps_no_shard_to_a_leader(tmp_path: Path) -> None:
+def test_a_wiped_node_cannot_help_any_shard_elect_a_leader(tmp_path: Path) -> None:
     with sharded(tmp_path).start() as cluster:
         make_topic(cluster, partitions=SHARDS)
         behind, wiped, complete = cluster.nodes.values()

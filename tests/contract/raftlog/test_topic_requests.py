@@ -15,7 +15,7 @@ from raftlog.store.state_machine import ALL_PARTITIONS_MAX, PARTITIONS_MAX, TOPI
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 
-def test_without_a_leader_a_client_is_told_to_ask_again(tmp_path: Path) -> None:
+def test_without_a_leader_a_client_gets_a_retriable_error(tmp_path: Path) -> None:
     with LocalCluster(tmp_path).start(1) as cluster:
         wait_for("the node", cluster.nodes[1].status)
         with connect(cluster.nodes[1].kafka) as connection:
@@ -37,7 +37,9 @@ def test_validating_counts_the_other_topics_of_the_request(cluster: LocalCluster
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shards", [1, 2])
-def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path, shards: int) -> None:
+def test_partitions_beyond_the_limit_are_rejected_before_they_are_proposed(
+    tmp_path: Path, shards: int
+) -> None:
     single = LocalCluster(tmp_path, 1, top=f"shards = {shards}")
     with single.start() as cluster, connect(cluster.leader().kafka) as connection:
 
@@ -59,7 +61,7 @@ def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path, sha
 
 
 @pytest.mark.slow
-def test_a_node_that_has_not_joined_denies_no_topic_and_sends_clients_on(tmp_path: Path) -> None:
+def test_a_node_that_has_not_joined_reports_no_leader_instead_of_an_unknown_topic(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 2, founders=1).start(2) as cluster:
         wait_for("the node", cluster.nodes[2].status)
         with connect(cluster.nodes[2].kafka) as connection:

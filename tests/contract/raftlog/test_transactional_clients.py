@@ -53,7 +53,7 @@ def visible(cluster: LocalCluster, topic: str) -> list[bytes | None]:
         return values
 
 
-def test_a_zombie_is_fenced_and_consumers_wait_for_what_is_open(alone: LocalCluster) -> None:
+def test_a_zombie_is_fenced_and_consumers_wait_for_open_transactions(alone: LocalCluster) -> None:
     make_topic(alone, "fenced")
     zombie = begun(alone, "fenced", "zombie")
     begun(alone, "fenced", "other", name="other").commit_transaction(scaled(30))

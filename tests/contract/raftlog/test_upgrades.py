@@ -100,7 +100,7 @@ def test_new_commands_wait_for_an_old_member_that_is_down_and_then_it_cannot_go_
         assert_nothing_lost(cluster, writer)
 
 
-def test_a_node_stops_at_a_command_that_it_does_not_know_and_again_when_it_is_started(tmp_path: Path) -> None:
+def test_an_unknown_command_stops_the_node_also_after_a_restart(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 1, environment=planted(tmp_path, FAULTY)).start() as cluster:
         node = cluster.leader()
         with contextlib.suppress(ConnectionError):

@@ -47,7 +47,7 @@ def waiting_fetch(cluster: LocalCluster, topic: str, **more: Any) -> Iterator[tu
 
 
 @pytest.mark.parametrize("version", [3, 5, 8])
-def test_a_record_wakes_it_and_one_of_another_topic_does_not(single: LocalCluster, version: int) -> None:
+def test_a_record_wakes_a_waiting_fetch(single: LocalCluster, version: int) -> None:
     make_topic(single, "elsewhere")
     with waiting_fetch(single, f"t{version}") as (other, responses):
         for topic in ("elsewhere", f"t{version}"):
@@ -59,7 +59,7 @@ def test_a_record_wakes_it_and_one_of_another_topic_does_not(single: LocalCluste
     assert f"t{version}".encode() in records
 
 
-def test_the_deletion_of_records_that_it_waits_behind_wakes_it(single: LocalCluster) -> None:
+def test_deleting_records_wakes_a_waiting_fetch(single: LocalCluster) -> None:
     """It waits at an open transaction: only there can records be deleted that a waiting fetch has not had."""
     make_topic(single, "trimmed")
     producer = begun(single, "trimmed", "undecided")
@@ -69,7 +69,7 @@ def test_the_deletion_of_records_that_it_waits_behind_wakes_it(single: LocalClus
     producer.abort_transaction()
 
 
-def test_the_deletion_of_its_topic_wakes_it(single: LocalCluster) -> None:
+def test_deleting_the_topic_wakes_a_waiting_fetch(single: LocalCluster) -> None:
     with waiting_fetch(single, "doomed") as (other, responses):
         assert not errors(ask(other, "delete_topics", topic_names=("doomed",), timeout=MINUTE))
     assert errors(responses[0]) == {"UNKNOWN_TOPIC_OR_PARTITION"}

@@ -48,7 +48,7 @@ def expose(node: NodeProcess) -> Path:
 
 
 @pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "0.6.0"])
-def test_every_message_and_register_is_there(release: str, tmp_path: Path) -> None:
+def test_every_message_and_register_of_an_earlier_release_is_readable(release: str, tmp_path: Path) -> None:
     with cluster_of(release, tmp_path) as cluster:
         leader = cluster.start().leader()
         cluster.wait_equal()

@@ -79,7 +79,7 @@ async def scans(cluster: PgpoolCluster) -> dict[str, int]:
 
 
 @needs_pgpool
-def test_reads_are_spread_over_the_servers_as_they_count_them_themselves(cluster: PgpoolCluster) -> None:
+def test_the_servers_own_statistics_show_that_reads_are_balanced(cluster: PgpoolCluster) -> None:
     async def work() -> None:
         connection = await through(cluster)
         async with connection:
@@ -201,7 +201,7 @@ def test_a_switchover_and_the_loss_of_a_server_leave_one_writable_node_behind_th
 
 
 @needs_pgpool
-async def test_servers_rebuilt_later_have_the_settings_of_now_and_a_removed_one_is_forgotten(
+async def test_rebuilt_servers_get_the_current_settings_and_a_removed_one_is_forgotten(
     cluster: PgpoolCluster,
 ) -> None:
     await wait_until_ready(cluster, 30)
@@ -261,7 +261,7 @@ def test_a_primary_that_dies_while_a_standby_is_attached_is_replaced(cluster: Pg
     asyncio.run(work())
 
 
-def test_without_the_program_the_servers_come_up_and_say_so(
+def test_without_pgpool_the_servers_start_and_the_skip_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))

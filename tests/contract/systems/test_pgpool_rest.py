@@ -1,5 +1,5 @@
 # ruff: noqa: ASYNC212 - the API is asked from outside, by a client that waits
-"""The REST API before a real Pgpool-II: what it says was done is looked up on the servers, past it."""
+"""The REST API in front of a real Pgpool-II. Each result is verified directly on the servers."""
 
 from __future__ import annotations
 
@@ -119,7 +119,9 @@ async def test_the_first_connections_after_a_detach_or_an_attach_work(
                 assert connection.execute("SELECT 1 FROM pg_sleep(0.05)").fetchone() == (1,)
 
 
-async def test_a_stopped_pgpool_is_told_and_started_again(cluster: PgpoolCluster, api: httpx.Client) -> None:
+async def test_a_stopped_pgpool_is_reported_and_can_be_restarted(
+    cluster: PgpoolCluster, api: httpx.Client
+) -> None:
     await wait_until_ready(cluster, 60)
     stopped = api.post("/control/stop")
     assert stopped.status_code == 200, stopped.text
@@ -200,7 +202,7 @@ async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balanc
 
 
 @pytest.mark.slow
-async def test_it_keeps_to_its_own_description_whatever_is_asked(
+async def test_the_api_conforms_to_its_openapi_schema(
     cluster: PgpoolCluster, api: httpx.Client, tmp_path: Path
 ) -> None:
     """Also while Pgpool-II is stopped; and all that was asked leaves one writable node."""

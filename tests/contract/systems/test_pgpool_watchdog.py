@@ -92,7 +92,7 @@ async def test_the_balancers_vote_and_the_failover_command_runs_once(cluster: Pg
     assert commands == 1
 
 
-async def test_a_leader_that_stops_its_watchdog_hands_the_address_on_and_the_next_one_switches_over(
+async def test_stopping_the_leaders_watchdog_moves_the_address_and_switchovers_still_work(
     cluster: PgpoolCluster,
 ) -> None:
     old = await one(cluster, "watchdog-leader")
@@ -121,7 +121,7 @@ async def test_a_node_joins_and_leaves_on_every_balancer(cluster: PgpoolCluster)
     assert [len(look.backends or ()) for look in await cluster.balancers.look()] == [3, 3, 3]
 
 
-async def test_a_primary_stops_without_most_balancers_and_leads_again_with_them(
+async def test_a_primary_stops_without_a_majority_of_balancers_and_recovers_with_it(
     cluster: PgpoolCluster,
 ) -> None:
     primary = await one(cluster, "primary")

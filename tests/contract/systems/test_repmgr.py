@@ -42,7 +42,7 @@ def drill(name: str, *sets: str) -> Any:
     ).json
 
 
-async def test_after_a_switchover_repmgr_itself_finds_the_cluster_in_order(cluster: RepmgrCluster) -> None:
+async def test_repmgr_finds_the_cluster_healthy_after_a_switchover(cluster: RepmgrCluster) -> None:
     assert await cluster.switchover("pg-node-3") == "pg-node-3"
     await wait_until_ready(cluster, 60)
     view = await cluster.view()

@@ -66,7 +66,7 @@ def test_the_primary_moves_and_no_two_nodes_ever_take_writes(
     on_a_cluster(work, tmp_path / "state", monkeypatch)
 
 
-def test_a_server_that_cannot_be_rewound_is_copied_anew(
+def test_a_server_that_cannot_be_rewound_is_rebuilt_from_a_base_backup(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def work(cluster: StreamingCluster) -> None:
@@ -85,9 +85,7 @@ def test_a_server_that_cannot_be_rewound_is_copied_anew(
     on_a_cluster(work, tmp_path / "state", monkeypatch)
 
 
-def test_the_operator_of_a_drill_acts_without_being_asked(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_simulated_operator_fails_over_by_itself(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(cluster: StreamingCluster) -> None:
         said: list[str] = []
         watch = asyncio.create_task(cluster.operate(said.append))
