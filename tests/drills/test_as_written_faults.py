@@ -130,7 +130,7 @@ def test_a_partition_of_one_program_blocks_the_ports_that_it_really_uses(standby
 @pytest.mark.parametrize(
     ("fault", "title"), [("replay_pause", "startup"), ("walreceiver_block", "walreceiver")]
 )
-def test_a_process_that_the_server_names_is_the_one_that_is_suspended(standby, fault, title):
+def test_the_fault_suspends_the_right_postgresql_process(standby, fault, title):
     inject(fault, standby)
     assert f"T postgres: shop: {title}" in suspended(standby)
 

@@ -1,4 +1,4 @@
-"""One of our labs, attached as a stranger would: over its published ports, from another state folder."""
+"""A lab that is attached like an external cluster: over its published ports, from another state directory."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ async def attached(
     return await attach(replace(found, **keys), ("switchover", "load"))
 
 
-async def test_a_strangers_cluster_is_known_as_its_owner_knows_it_and_its_manager_moves_the_primary(
+async def test_an_attached_cluster_matches_its_owners_view_and_can_switch_over(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stranger = await attached(cluster, tmp_path, monkeypatch)
@@ -101,7 +101,7 @@ def dsn_words(stranger: AttachedCluster) -> list[str]:
 
 
 @pytest.mark.parametrize("user", ["postgres", pytest.param("", marks=pytest.mark.slow, id="no-superuser")])
-async def test_a_load_is_judged_and_touches_no_table_of_the_same_name_and_leaves_nothing(
+async def test_a_workload_spares_a_table_of_the_same_name_and_leaves_nothing(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, user: str
 ) -> None:
     stranger = await attached(cluster, tmp_path, monkeypatch, user)
@@ -138,7 +138,7 @@ async def test_a_schema_of_our_name_and_a_view_on_our_table_are_not_dropped(
 
 
 @pytest.mark.slow
-async def test_clients_end_with_a_killed_tool_and_another_machine_drops_its_schema(
+async def test_clients_end_when_outlast_is_killed_and_another_machine_can_drop_the_schema(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await attached(cluster, tmp_path / "one", monkeypatch, "postgres")
@@ -173,7 +173,7 @@ async def test_a_soak_moves_the_primary_only_when_that_is_allowed(
 
 
 @pytest.mark.slow
-async def test_by_hand_finds_what_somebody_else_did_and_is_invalid_when_nobody_does_anything(
+async def test_a_manual_drill_detects_an_outside_fault_and_is_invalid_without_one(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await attached(cluster, tmp_path, monkeypatch, "postgres")

@@ -1,5 +1,4 @@
-"""What runs beside a cluster and what it holds: a failover over each route on real programs, a balancer that is
-killed, a dataset that every node has."""
+"""Routes, balancers and datasets on real clusters: failovers over each route, and a killed balancer."""
 
 from __future__ import annotations
 
@@ -95,7 +94,7 @@ async def test_a_switchover_loses_nothing_over_a_route_and_each_op_names_its_nod
 @pytest.mark.usefixtures("routed")
 @pytest.mark.parametrize("workload", ["append", "bank", "list-append"])
 @pytest.mark.parametrize("route", ["haproxy", "pgbouncer"])
-async def test_a_primary_that_loses_its_power_costs_no_write_over_any_route(
+async def test_a_primary_power_off_loses_no_write_over_any_route(
     route: str, workload: str, tmp_path: Path
 ) -> None:
     load = f"{workload}: {{clients: 8, rate: 100/s}}"
@@ -149,7 +148,7 @@ async def test_a_dataset_is_loaded_once_and_every_node_holds_the_same_rows() -> 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("routed")
-async def test_haproxy_leads_to_a_node_that_was_added_and_forgets_one_that_was_removed() -> None:
+async def test_haproxy_routes_to_an_added_node_and_drops_a_removed_one() -> None:
     added = outlast("add-node", "--lab", LAB, "--json")
     assert added.code == 0, added.err
     cluster = lookup.attach(LAB)

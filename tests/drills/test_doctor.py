@@ -1,4 +1,4 @@
-"""The doctor finds each trouble that it knows, provoked on a real cluster, and nothing on a healthy one."""
+"""``doctor`` finds each problem that is provoked on a real cluster, and none on a healthy one."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ async def standby_of(cluster: Cluster) -> str:
     return next(node.name for node in view.nodes if node.role == "standby")
 
 
-async def test_a_healthy_cluster_has_nothing(cluster: Cluster) -> None:
+async def test_a_healthy_cluster_has_no_problems(cluster: Cluster) -> None:
     async with restored(cluster):
         assert [one for one in await examine(cluster) if one.state is not CheckState.OK] == []
 
 
-async def test_a_node_that_does_not_run_is_named_with_its_last_words(cluster: Cluster) -> None:
+async def test_a_dead_node_is_reported_with_the_end_of_its_log(cluster: Cluster) -> None:
     async with restored(cluster) as up:
         node = await standby_of(up)
         host = up.lab.hosts[node]
@@ -69,7 +69,7 @@ async def test_a_node_that_does_not_run_is_named_with_its_last_words(cluster: Cl
         await up.start_node(node)
 
 
-async def test_a_node_that_is_off_is_said_to_be_off(cluster: Cluster) -> None:
+async def test_a_powered_off_node_is_reported(cluster: Cluster) -> None:
     async with restored(cluster) as up:
         node = await standby_of(up)
         await up.lab.hosts[node].power_off()
@@ -122,7 +122,7 @@ async def test_a_stalled_replication_is_found(cluster: Cluster) -> None:
             await up.lab.hosts[node].signal(signal.SIGCONT, pids=[row[0]])
 
 
-async def test_rows_that_one_node_holds_otherwise_are_found(cluster: Cluster) -> None:
+async def test_rows_that_differ_on_one_node_are_found(cluster: Cluster) -> None:
     """The block of a table is overwritten on a standby with that of an older state: no checksum can tell."""
     async with restored(cluster) as up:
         primary = await up.primary()

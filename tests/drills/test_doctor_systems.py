@@ -1,4 +1,4 @@
-"""The doctor on clusters of other systems and on what stands beside them: no false alarm, and each trouble found."""
+"""``doctor`` on other systems and on their services: each problem is found, without false alarms."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ async def well(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
-async def test_a_dead_monitor_and_an_empty_dashboard_are_found_and_a_healthy_cluster_has_nothing(
+async def test_a_dead_monitor_and_an_empty_dashboard_are_found_without_false_alarms(
     watched: str,
 ) -> None:
     cluster = lookup.attach(watched)
@@ -85,7 +85,7 @@ async def test_a_dead_monitor_and_an_empty_dashboard_are_found_and_a_healthy_clu
 
 @pytest.mark.slow
 @pytest.mark.parametrize("system", ["streaming", "pgpool"])
-async def test_a_healthy_cluster_of_another_system_has_nothing(system: str) -> None:
+async def test_a_healthy_cluster_of_another_system_has_no_problems(system: str) -> None:
     require(missing("pgpool") if system == "pgpool" else None)
     spec = load_cluster(system, ["profile=fast"])
     async with lifecycle.temporary(spec, f"well-{system}", lambda _words: None, keep=False) as up:

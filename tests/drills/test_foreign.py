@@ -1,4 +1,4 @@
-"""One of our labs, looked at as if it were anybody's: over its published ports."""
+"""A lab that is inspected like an external cluster, over its published ports."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def dsn(cluster: Cluster, *nodes: str, user: str = "postgres") -> str:
     return f"host={','.join(['127.0.0.1'] * len(ports))} port={','.join(ports)} user={user} dbname=postgres"
 
 
-async def test_a_lab_is_told_as_status_tells_it_and_a_failover_to_the_synchronous_standby_is_safe(
+async def test_the_view_over_a_dsn_matches_status_and_the_synchronous_standby_is_safe(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PGPASSFILE", os.fspath(cluster.credentials.passfile))

@@ -55,7 +55,7 @@ async def soak() -> RunResult:
 
 
 @pytest.mark.slow
-def test_a_planted_leak_is_found_on_its_member_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_planted_leak_is_attributed_only_to_its_member(monkeypatch: pytest.MonkeyPatch) -> None:
     start_server = RaftlogCluster.start_server
 
     async def start_leaking(self: RaftlogCluster, node: NodeSpec) -> None:

@@ -41,7 +41,7 @@ def found(outcome: Any, name: str) -> Any:
         ("serializable", set()),
     ],
 )
-async def test_a_level_shows_what_it_allows_and_nothing_it_forbids(
+async def test_each_level_shows_allowed_anomalies_and_no_forbidden_ones(
     run: Any, level: str, expected: set[str]
 ) -> None:
     outcome = await run(drill("list-append: {clients: 12}", level))
@@ -52,7 +52,7 @@ async def test_a_level_shows_what_it_allows_and_nothing_it_forbids(
     assert outcome.history.ops.outcome_is(Outcome.OK).sum() > 500
 
 
-async def test_a_database_that_keeps_less_than_it_claims_is_found(run: Any) -> None:
+async def test_a_read_committed_history_fails_as_serializable(run: Any) -> None:
     # It serves read committed to clients who were promised serializable.
     outcome = await run(drill("list-append: {clients: 12}", "read-committed"))
     document = outcome.document
@@ -119,9 +119,7 @@ async def test_each_workload_feeds_its_checker(
     assert acked.sum() > 100
 
 
-async def test_money_taken_behind_our_back_is_missed_by_the_bank(
-    run: Any, cluster: Cluster, store: Path
-) -> None:
+async def test_the_bank_checker_detects_a_tampered_balance(run: Any, cluster: Cluster, store: Path) -> None:
     outcome, _ = await asyncio.gather(
         run(drill("bank: {clients: 4}", duration="4s")),
         meddle(cluster, store, "UPDATE outlast_bank SET balance = balance + 1 WHERE account = 1"),
@@ -130,9 +128,7 @@ async def test_money_taken_behind_our_back_is_missed_by_the_bank(
 
 
 @pytest.mark.slow
-async def test_an_element_removed_behind_our_back_is_missed_by_the_set(
-    run: Any, cluster: Cluster, store: Path
-) -> None:
+async def test_the_set_checker_detects_a_deleted_element(run: Any, cluster: Cluster, store: Path) -> None:
     query = "DELETE FROM outlast_set WHERE element = (SELECT min(element) FROM outlast_set)"
     outcome, _ = await asyncio.gather(
         run(drill("set: {clients: 4}", duration="4s")), meddle(cluster, store, query)
@@ -140,9 +136,7 @@ async def test_an_element_removed_behind_our_back_is_missed_by_the_set(
     assert found(outcome, "set_full")["anomalies"] == {"lost": 1}
 
 
-async def test_a_register_set_back_behind_our_back_is_not_linearizable(
-    run: Any, cluster: Cluster, store: Path
-) -> None:
+async def test_a_tampered_register_is_not_linearizable(run: Any, cluster: Cluster, store: Path) -> None:
     outcome, _ = await asyncio.gather(
         run(drill("register: {clients: 4}", duration="4s")),
         meddle(

@@ -1,4 +1,4 @@
-"""Drills on members of a Raft group: what holds, and that what does not hold is found."""
+"""Drills on Raft groups: safe configurations pass, and unsafe ones fail."""
 
 from __future__ import annotations
 
@@ -86,9 +86,7 @@ def findings(outcome: RunResult) -> dict[str, str]:
 
 
 @pytest.mark.slow
-def test_a_killed_leader_is_replaced_and_every_acknowledged_message_is_there(
-    lab: str, tmp_path: Path
-) -> None:
+def test_a_killed_leader_is_replaced_without_losing_acknowledged_messages(lab: str, tmp_path: Path) -> None:
     outcome = run(lab, LEADER_KILL, tmp_path / "leader.yaml")
     assert outcome.verdict is Verdict.PASS, outcome.document.findings
     assert outcome.history.final is not None
@@ -111,7 +109,7 @@ def test_registers_are_linearizable_while_the_leader_is_cut_off(lab: str, tmp_pa
 @pytest.mark.slow
 @pytest.mark.parametrize("choice", ["embedded", "machine"])
 @pytest.mark.parametrize("text", [MINORITIES, REGISTERS], ids=["minorities", "registers"])
-def test_the_same_holds_for_etcd(text: str, choice: str, tmp_path: Path) -> None:
+def test_etcd_passes_the_minority_and_register_drills(text: str, choice: str, tmp_path: Path) -> None:
     from outlast.systems.registry import system
 
     require(system("etcd").unavailable_reason(load_cluster("etcd", [f"etcd={choice}"])))
@@ -136,7 +134,7 @@ def test_power_loss_loses_messages_only_where_nothing_was_synced(fsync: str, tmp
 @pytest.mark.slow
 @unless(disks.unavailable())
 @pytest.mark.parametrize("fault", ["disk_full", "disk_read_only"])
-def test_a_member_whose_disk_takes_nothing_costs_no_message(fault: str, tmp_path: Path) -> None:
+def test_a_full_or_read_only_disk_on_one_member_loses_no_message(fault: str, tmp_path: Path) -> None:
     text = POWER.replace("power_loss, on: all, heal: 1s", f"{fault}, on: one-standby, heal: 3s")
     file = tmp_path / f"{fault}.yaml"
     outcome = asyncio.run(_on_new_lab(text, "raftlog", file, "disks=on"))

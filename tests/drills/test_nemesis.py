@@ -25,7 +25,7 @@ DRILL = "\n".join(
 )
 
 
-async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
+async def test_a_failed_heal_is_reported_invalidates_the_run_and_can_be_retried(
     run: Any, cluster: Cluster
 ) -> None:
     real = fault("replay_pause")

@@ -55,7 +55,7 @@ def findings(outcome: RunResult) -> dict[str, str]:
     return {str(one["name"]): f"{one['verdict']}: {one['summary']}" for one in outcome.document.findings}
 
 
-async def test_the_standby_put_first_takes_over_and_the_old_primary_is_rewound(
+async def test_the_highest_priority_standby_takes_over_and_the_old_primary_is_rewound(
     cluster: PgAutoFailoverCluster, run: Runner
 ) -> None:
     outcome = await run(LOST_PRIMARY)
@@ -66,7 +66,7 @@ async def test_the_standby_put_first_takes_over_and_the_old_primary_is_rewound(
     assert keeper.rejoined_by(log) == ["pg_rewind"], "a rewind that fails becomes a base backup in silence"
 
 
-async def test_status_tells_what_nodes_report_and_what_the_monitor_wants(
+async def test_status_shows_reported_and_assigned_states(
     cluster: PgAutoFailoverCluster,
 ) -> None:
     view = await cluster.view()
@@ -82,7 +82,7 @@ async def test_status_tells_what_nodes_report_and_what_the_monitor_wants(
     assert view.node("pgaf-monitor").healthy
 
 
-async def test_nobody_gets_in_without_a_password(cluster: PgAutoFailoverCluster) -> None:
+async def test_every_login_requires_a_password(cluster: PgAutoFailoverCluster) -> None:
     for member in ("postgres-primary", "pgaf-monitor"):
         port = cluster.published(member)
         assert port is not None
@@ -104,7 +104,7 @@ async def test_the_primary_is_not_taken_out_for_maintenance(cluster: PgAutoFailo
     assert await cluster.in_maintenance() == frozenset()
 
 
-async def test_doctor_names_a_monitor_that_is_away(cluster: PgAutoFailoverCluster) -> None:
+async def test_doctor_reports_an_unreachable_monitor(cluster: PgAutoFailoverCluster) -> None:
     host = cluster.lab.hosts["pgaf-monitor"]
     await host.power_off()
     try:

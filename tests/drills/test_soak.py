@@ -125,7 +125,7 @@ async def test_a_soak_moves_the_primary_compares_every_row_and_leaves_its_files(
         ),
     ],
 )
-async def test_a_row_changed_behind_its_back_is_named_at_the_next_validation(
+async def test_a_tampered_row_is_named_at_the_next_validation(
     cluster: Cluster, store: Path, tmp_path: Path, change: str, words: str
 ) -> None:
     began_ns = done_ns = 0
@@ -216,7 +216,7 @@ def test_a_soak_that_is_stopped_leaves_its_files_a_verdict_and_no_lab(tmp_path: 
 
 
 @pytest.mark.slow
-async def test_the_tool_does_not_grow_with_the_length_of_a_soak(
+async def test_outlasts_memory_does_not_grow_with_the_length_of_a_soak(
     cluster: Cluster, store: Path, tmp_path: Path
 ) -> None:
     """Looks come a hundred times as often as in a real soak, so that 30 s stand for an hour."""

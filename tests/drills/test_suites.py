@@ -55,7 +55,7 @@ async def test_what_needs_the_clinics_data_is_skipped_with_the_reason(cluster: C
 
 
 @pytest.mark.slow
-def test_a_failover_amid_transactions_keeps_them_whole(_lab: str, cluster: Cluster) -> None:
+def test_transactions_stay_atomic_through_a_failover(_lab: str, cluster: Cluster) -> None:
     found = asyncio.run(_on_whole(cluster, check("application", "open-transactions")))
     assert {name: one.summary for name, one in found.items() if one.verdict is not Verdict.PASS} == {}
     assert int(str(found["dropped"].value)) > 0

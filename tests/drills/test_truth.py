@@ -1,4 +1,4 @@
-"""The tool says what happened: each of its verdicts provoked on a real cluster."""
+"""Each verdict is provoked on a real cluster, and Outlast reports what happened."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def test_a_killed_server_loses_nothing_and_every_figure_is_measured(run: A
     assert document["faults"][0]["at_s"] - document["faults"][0]["planned_s"] < scaled(0.5)
 
 
-async def test_a_load_that_cannot_start_is_no_failure_of_the_cluster(
+async def test_a_workload_that_cannot_start_makes_the_run_invalid(
     run: Any, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("outlast.run.load.sys.executable", "/bin/false")
@@ -56,7 +56,7 @@ async def test_a_load_that_cannot_start_is_no_failure_of_the_cluster(
     assert load_run(store)[1].verdict == "invalid"
 
 
-async def test_an_acked_row_deleted_behind_our_back_is_found_and_named(
+async def test_an_acknowledged_row_that_is_deleted_externally_is_found_and_named(
     run: Any, cluster: Cluster, store: Path
 ) -> None:
     assert isinstance(cluster, HasServers)
@@ -132,7 +132,7 @@ async def test_a_row_changed_on_one_replica_alone_is_found(run: Any, store: Path
     assert finding(outcome, "lost_writes")["verdict"] == "pass"
 
 
-async def test_a_stored_run_judged_again_says_the_same(run: Any) -> None:
+async def test_a_stored_run_gets_the_same_findings_when_checked_again(run: Any) -> None:
     outcome = await run()
     history, document = load_run(outcome.folder)
     again = judge_again(history, document, stored_drill(document.drill, "run.json"))

@@ -28,7 +28,7 @@ async def test_a_switchover_loses_nothing_and_pauses_writes_briefly(run: Any, cl
 
 
 @pytest.mark.slow
-async def test_a_paused_process_is_seen_to_be_stopped_and_goes_on(run: Any) -> None:
+async def test_a_paused_process_is_verified_as_suspended_and_the_drill_passes(run: Any) -> None:
     text = (
         "workload: {append: {clients: 8, rate: 100/s}}\n"
         "timeline:\n  - {at: 1s, fault: process_pause, on: one-standby, heal: 2s}\n"

@@ -1,4 +1,4 @@
-"""Loads of applications, through a failure of the primary's server."""
+"""Application workloads, through a failure of the primary's server."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def drill(workload: str) -> str:
     )
 
 
-async def test_vectors_survive_and_neighbours_are_found_on_the_way(run: Any) -> None:
+async def test_the_vectors_workload_reads_and_writes_through_a_failure(run: Any) -> None:
     outcome = await run(drill("{vectors: {clients: 4}}"))
     assert_sound(outcome.document.findings)
     ops = outcome.history.ops
@@ -43,7 +43,7 @@ async def test_vectors_survive_and_neighbours_are_found_on_the_way(run: Any) -> 
     assert document["replicas_equal"] is True
 
 
-async def test_transactions_are_sent_as_fast_as_answers_come_and_none_is_lost(run: Any) -> None:
+async def test_unpaced_transactions_keep_clients_busy_and_none_is_lost(run: Any) -> None:
     """How many that makes a second depends on the machine, and is measured by ``bench load``."""
     outcome = await run(drill("{transactions: {clients: 16}}"))
     assert_sound(outcome.document.findings)
@@ -54,7 +54,7 @@ async def test_transactions_are_sent_as_fast_as_answers_come_and_none_is_lost(ru
     assert in_flight > 8, "clients that are not paced wait for an answer nearly all the time"
 
 
-async def test_a_load_without_its_tables_is_refused_with_the_servers_words(run: Any) -> None:
+async def test_a_workload_without_its_tables_fails_with_the_servers_error(run: Any) -> None:
     with pytest.raises(
         ClusterError, match=r"cannot create the tables for the workload healthcare on .*audit_log"
     ):
@@ -62,7 +62,7 @@ async def test_a_load_without_its_tables_is_refused_with_the_servers_words(run: 
 
 
 @pytest.mark.slow
-async def test_appointments_and_their_log_lines_are_kept_together(store: Path, tmp_path: Path) -> None:
+async def test_appointments_and_their_audit_rows_stay_consistent(store: Path, tmp_path: Path) -> None:
     spec = load_cluster("patroni", ["profile=fast", "dataset=healthcare"])
     file = tmp_path / "drill.yaml"
     file.write_text(drill("{healthcare: {clients: 4}}"))
@@ -79,7 +79,7 @@ async def test_appointments_and_their_log_lines_are_kept_together(store: Path, t
 
 
 @pytest.mark.parametrize(("verdict", "code"), [(Verdict.FAIL, 1), (Verdict.INVALID, 2)])
-async def test_a_load_that_cannot_start_exits_as_its_stored_verdict_says(
+async def test_a_workload_that_cannot_start_exits_with_the_code_of_its_verdict(
     run: Any, verdict: Verdict, code: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
