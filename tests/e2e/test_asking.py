@@ -1,4 +1,4 @@
-"""A cluster that a person was asked for comes up, and its file is kept."""
+"""``up -i`` starts the cluster that the user described, and saves its file."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from program import outlast
 from terminal import Talk
 
 
-def test_the_answers_come_up_as_a_lab(tmp_path: Path) -> None:
+def test_interactive_answers_start_a_lab(tmp_path: Path) -> None:
     kept = tmp_path / "one.yaml"
     talk = Talk("up", "etcd", "-i", "--json")
     talk.answers(

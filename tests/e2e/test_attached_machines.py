@@ -154,7 +154,9 @@ def staging(_staging: Staging) -> Iterator[Staging]:
     ],
     ids=str,
 )
-def test_a_fault_bites_and_a_stub_of_it_is_found_out(staging: Staging, fault: str, params: Any) -> None:
+def test_a_fault_takes_effect_and_a_no_op_injection_is_detected(
+    staging: Staging, fault: str, params: Any
+) -> None:
     async def nothing(*_: object) -> None:
         pass
 
@@ -189,7 +191,7 @@ def test_inject_heals_before_it_returns(staging: Staging) -> None:
     assert outlast("heal", "--json").json["healed"] == []
 
 
-def test_what_stands_in_the_way_of_a_fault_is_named(staging: Staging) -> None:
+def test_each_obstacle_to_a_fault_is_named(staging: Staging) -> None:
     nodes, options = staging.document["nodes"], staging.document["ssh_options"]
     cases: dict[str, dict[str, Any]] = {
         "--allow faults=net_partition": {"allow": ["load"]},
@@ -287,7 +289,7 @@ def test_a_test_gets_the_cluster_through_any_command_and_with_its_hooks(
     assert "1 passed, 1 skipped" in done.stdout, done.stdout + done.stderr
 
 
-def test_a_matrix_and_the_live_page_take_it_as_a_lab(staging: Staging) -> None:
+def test_a_matrix_and_the_live_page_accept_an_attached_cluster(staging: Staging) -> None:
     staging.attach(allow=["load", "switchover"])
     done = outlast(
         "matrix",
@@ -321,7 +323,7 @@ def test_a_suite_passes_over_ssh(staging: Staging, suite: str, ran: int) -> None
     assert outlast("detach", "--json").json == {"lab": "staging", "removed": [], "unchecked": []}
 
 
-def test_a_fault_is_undone_when_the_tool_falls_silent(staging: Staging) -> None:
+def test_a_fault_is_undone_when_outlast_stops_responding(staging: Staging) -> None:
     """To the agent a stopped tool looks like a cut cable or a crashed machine: the connection stays open."""
     staging.attach()
     with staging.drill("host_frozen", staging.spare()) as tool:

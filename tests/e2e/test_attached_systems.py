@@ -249,7 +249,7 @@ async def test_debians_asynchronous_patroni_loses_writes_in_a_partition_as_ours_
 
 
 @skips.unless(None if Path(BIN, "repmgr").exists() else "Debian's repmgr")
-async def test_repmgr_names_all_nodes_to_somebody_who_knows_one_standby() -> None:
+async def test_repmgr_discovery_finds_all_nodes_from_one_standby() -> None:
     spec = load_cluster("streaming", ["version=15"])
     async with lifecycle.temporary(spec, "theirs", print, keep=False) as up:
         for number, node in enumerate(spec.nodes, start=1):

@@ -1,4 +1,4 @@
-"""Backups from outside: made in use, restored to the instant before a mistake, refused where they can't be."""
+"""Backups from the command line: taken on a running cluster, restored to a point in time, or refused."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def lab(user: str) -> Iterator[None]:
 
 
 @pytest.mark.slow
-def test_what_a_mistake_deleted_is_restored_and_a_gap_in_the_archive_is_an_error() -> None:
+def test_accidentally_deleted_rows_are_restored_and_a_gap_in_the_archive_is_an_error() -> None:
     user = "ordinary"
     with lab(user):
         sql("create table kept as select generate_series(1, 100) as n", user)
@@ -69,7 +69,7 @@ def test_what_a_mistake_deleted_is_restored_and_a_gap_in_the_archive_is_an_error
 
 @pytest.mark.slow
 @pytest.mark.parametrize("user", USERS)
-def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) -> None:
+def test_invalid_restores_are_refused_and_broken_archives_are_detected(user: str) -> None:
     with lab(user):
         refused(outlast("restore", user=user), 64, "no backup yet")
         made = outlast("backup", "--json", user=user)

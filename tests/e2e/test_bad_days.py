@@ -45,13 +45,13 @@ async def failing(*sets: str) -> tuple[str, float]:
     return caught.value.message, seconds_between(start, now_ns())
 
 
-async def test_a_server_that_does_not_start_is_reported_with_its_own_last_words(short_patience: None) -> None:
+async def test_a_server_that_does_not_start_is_reported_with_its_log(short_patience: None) -> None:
     words, _took_s = await failing("postgresql.parameters={huge_pages: 'on', shared_buffers: 8GB}")
     assert "PostgreSQL did not start on pg-node-1" in words
     assert "FATAL:  could not map anonymous shared memory" in words
 
 
-async def test_a_store_that_does_not_elect_is_given_up_with_its_own_last_words(
+async def test_a_dcs_that_elects_no_leader_times_out_with_its_log(
     short_patience: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start_member = etcd.start_member
@@ -70,7 +70,7 @@ async def test_a_store_that_does_not_elect_is_given_up_with_its_own_last_words(
     assert took_s < scaled(60)
 
 
-def test_the_program_says_so_too_and_exits_1() -> None:
+def test_up_exits_1_with_the_servers_error() -> None:
     done = outlast("up", "patroni", "--set", "postgresql.parameters={huge_pages: 'on', shared_buffers: 8GB}")
     assert done.code == 1
     assert "could not map anonymous shared memory" in done.err and "Traceback" not in done.err
@@ -93,7 +93,7 @@ def on_small_disk(mib: int, script: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("mib", [1, 30, 70])
-def test_a_disk_that_fills_while_a_cluster_comes_up_is_named_and_nothing_stays(mib: int) -> None:
+def test_a_full_disk_during_startup_is_reported_and_leaves_no_lab(mib: int) -> None:
     done = on_small_disk(mib, '$H up patroni --profile fast; echo "exit $?"; $H ls labs --json')
     code, labs = done.stdout.splitlines()[-2:]
     assert code in ("exit 1", "exit 64"), done.stderr
@@ -102,7 +102,7 @@ def test_a_disk_that_fills_while_a_cluster_comes_up_is_named_and_nothing_stays(m
     assert json.loads(labs) == {"labs": []}
 
 
-def test_a_disk_that_fills_later_is_found_by_the_doctor_and_the_lab_goes_cleanly(tmp_path: Path) -> None:
+def test_doctor_finds_a_disk_that_fills_later_and_the_lab_is_removed_cleanly(tmp_path: Path) -> None:
     script = (
         "$H up patroni --profile fast --json >/dev/null || exit 1;"
         'dd if=/dev/zero of="$OUTLAST_STATE/fill" bs=1M 2>/dev/null;'

@@ -127,13 +127,13 @@ def nine_steps(file: Path) -> None:
 
 
 @needs_pgpool
-def test_the_nine_steps_for_the_simple_cluster() -> None:
+def test_the_simple_cluster_completes_the_nine_step_scenario() -> None:
     nine_steps(SIMPLE)
 
 
 @needs_pgpool
 @pytest.mark.slow
-def test_the_nine_steps_for_two_balancers() -> None:
+def test_a_cluster_with_two_balancers_completes_the_nine_step_scenario() -> None:
     nine_steps(PRODUCTION)
 
 
@@ -199,7 +199,7 @@ def spoiled(path: tuple[Any, ...], value: Any) -> dict[str, Any]:
         (("replicas",), [], "at least one replica"),
     ],
 )
-def test_what_cannot_be_is_refused_and_nothing_is_made(
+def test_an_invalid_configuration_is_rejected_and_creates_no_lab(
     path: tuple[Any, ...], value: Any, words: str, tmp_path: Path
 ) -> None:
     file = tmp_path / "cluster.json"
@@ -211,7 +211,7 @@ def test_what_cannot_be_is_refused_and_nothing_is_made(
     assert outlast_in_process("ls", "labs", "--json").json == {"labs": []}
 
 
-def test_a_call_without_a_configuration_says_what_it_needs() -> None:
+def test_a_call_without_a_configuration_asks_for_one() -> None:
     done = manager("status")
     assert done.code == 64
     assert "--config" in done.err

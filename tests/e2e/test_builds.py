@@ -60,7 +60,7 @@ def test_a_version_need_not_be_a_release(version: str, tmp_path: Path) -> None:
         ("--bin=etcd=/usr --runtime=docker", "cannot be used with the docker runtime"),
     ],
 )
-def test_a_build_that_will_not_do_is_refused(words: str, reason: str) -> None:
+def test_an_unusable_build_is_rejected(words: str, reason: str) -> None:
     done = outlast_in_process("up", *words.split())
     assert done.code == 64
     assert reason in done.err

@@ -1,4 +1,4 @@
-"""Campaigns from outside: killed half-way, they leave nothing behind and go on to the same table."""
+"""Campaigns from the command line: a killed one leaves nothing behind and can be resumed."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ duration: 4s
 
 
 @pytest.mark.slow
-def test_a_killed_campaign_leaves_nothing_and_goes_on(tmp_path: Path) -> None:
+def test_a_killed_campaign_leaves_no_lab_and_can_be_resumed(tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(QUICK)
     words = ("campaign", str(drill), "--profile", "fast", "--jobs", "2", "--json")
@@ -94,7 +94,7 @@ checks: {acked_lost: 0}
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
-def test_a_failure_of_a_campaign_shrinks_to_the_fault_that_does_it(tmp_path: Path) -> None:
+def test_a_campaigns_failure_shrinks_to_the_fault_that_causes_it(tmp_path: Path) -> None:
     drill, smallest = tmp_path / "split.yaml", tmp_path / "smallest.yaml"
     drill.write_text(SPLIT)
     failed = outlast(
@@ -112,7 +112,7 @@ def test_a_failure_of_a_campaign_shrinks_to_the_fault_that_does_it(tmp_path: Pat
     assert "net_partition" in text and "net_delay" not in text and "sync: off" in text
 
 
-def test_what_did_not_fail_is_not_shrunk(tmp_path: Path) -> None:
+def test_only_a_failed_run_can_be_shrunk(tmp_path: Path) -> None:
     from outlast.history.history import History
     from outlast.history.sketch import sketch
     from outlast.history.store import RunDocument, save_run

@@ -1,4 +1,4 @@
-"""Chaos from outside: the plan is the seed's, everything is healed, and the log tells it."""
+"""``chaos`` from the command line: the seed decides the plan, every fault is healed, and a log is written."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.run.plan import make_plan
 
 @pytest.mark.slow
 @pytest.mark.timeout(240)
-def test_a_seed_decides_the_plan_and_all_of_it_is_healed(tmp_path: Path) -> None:
+def test_the_seed_decides_the_plan_and_every_fault_is_healed(tmp_path: Path) -> None:
     words = ("chaos", "random-node", "--duration", "24", "--seed", "7", "--profile", "fast")
     ran = outlast(*words, "--log", str(tmp_path), "--json", timeout_s=200)
     document = ran.json
@@ -38,7 +38,7 @@ def test_a_scenario_that_does_not_exist_is_bad_usage() -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(200)
 @pytest.mark.parametrize("system", ["raftlog", "etcd"])
-def test_a_system_without_sql_gets_a_load_and_faults_of_its_own(system: str, tmp_path: Path) -> None:
+def test_a_system_without_sql_gets_a_suitable_workload_and_faults(system: str, tmp_path: Path) -> None:
     words = ("chaos", "--system", system, "--duration", "30", "--seed", "7", "--log", str(tmp_path), "--json")
     ran = outlast(*words, timeout_s=180)
     assert ran.json["verdict"] == "pass", (ran.err, ran.json["drills"][0]["checks"])
@@ -48,7 +48,7 @@ def test_a_system_without_sql_gets_a_load_and_faults_of_its_own(system: str, tmp
     assert all(one["effective"] for one in run["faults"])
 
 
-def test_a_scenario_that_a_system_cannot_suffer_is_refused_before_a_lab_is_made() -> None:
+def test_a_scenario_that_does_not_apply_to_the_system_is_rejected() -> None:
     done = outlast("chaos", "etcd-failure", "--system", "raftlog", "--duration", "30")
     assert (done.code, done.out) == (64, "")
     assert "none of this scenario's faults apply to this raftlog configuration" in done.err

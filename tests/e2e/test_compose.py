@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.t
 
 
 @pytest.mark.parametrize("system", ["patroni", "pg_auto_failover", "pgpool"])
-def test_it_comes_up_is_watched_and_fails_over(system: str, tmp_path: Path) -> None:
+def test_an_exported_project_starts_with_monitoring_and_fails_over(system: str, tmp_path: Path) -> None:
     need_base_image()
     ranked = ["nodes=[{}, {priority: 10}, {priority: 90}]"] if system == "pgpool" else []
     settings = with_ports(system, ["sync=on", *ranked])

@@ -71,7 +71,7 @@ either = pytest.mark.parametrize("system", ["raftlog", "etcd"])
 
 
 @either
-def test_members_come_up_hand_over_and_go_without_a_trace(system: str) -> None:
+def test_members_start_switch_over_and_leave_no_residue(system: str) -> None:
     up = outlast("up", system, "--json")
     assert up.code == 0, up.err
     assert [node["role"] for node in up.json["nodes"]].count("primary") == 1

@@ -87,7 +87,7 @@ def numbers() -> list[int]:
     return sorted(json.loads(line)["number"] for line in lines)
 
 
-def test_a_worker_runs_a_drill_file_and_the_store_of_what_did_not_pass_comes_back(fleet: Fleet) -> None:
+def test_a_worker_runs_a_drill_file_and_returns_the_store_of_a_run_that_did_not_pass(fleet: Fleet) -> None:
     refused = outlast(*fleet.campaign())
     assert (refused.code, [*runs_folder().iterdir()]) == (64, [])
     assert "--resources labs=" in refused.json["error"]["hint"]

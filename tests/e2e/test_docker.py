@@ -35,7 +35,7 @@ checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 120}
 """
 
 
-def test_a_cluster_of_containers_works_is_broken_and_leaves_nothing() -> None:
+def test_a_container_cluster_starts_takes_faults_and_leaves_nothing() -> None:
     need_daemon()
     before = at_the_daemon()
     up = outlast("up", "patroni", "--runtime", "docker", "--profile", "fast", "--json")
@@ -61,7 +61,7 @@ def test_a_cluster_of_containers_works_is_broken_and_leaves_nothing() -> None:
 
 
 @pytest.mark.slow
-def test_a_balancer_cluster_is_published_by_docker_where_its_file_says() -> None:
+def test_docker_publishes_a_balancer_cluster_on_its_configured_ports() -> None:
     need_daemon()
     before = at_the_daemon()
     up = outlast("up", BALANCER, "--runtime", "docker", "--json")
@@ -90,7 +90,7 @@ def test_a_balancer_cluster_is_published_by_docker_where_its_file_says() -> None
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
-def test_the_cluster_manager_takes_the_daemon_and_its_balancers_share_a_network(
+def test_the_cluster_manager_defaults_to_docker_and_its_balancers_share_a_network(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     need_daemon()
@@ -115,7 +115,7 @@ def test_the_cluster_manager_takes_the_daemon_and_its_balancers_share_a_network(
     assert at_the_daemon() == before
 
 
-def test_without_a_daemon_it_is_refused_in_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_docker_runtime_is_refused_without_a_daemon(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", "unix:///nonexistent/socket")
     refused = outlast("up", "--runtime", "docker")
     assert refused.code == 64 and "cannot connect to the Docker daemon" in refused.err
@@ -124,7 +124,7 @@ def test_without_a_daemon_it_is_refused_in_one_line(monkeypatch: pytest.MonkeyPa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [2, 6, 12])
-def test_containers_end_with_the_tool_that_was_killed(seconds: int) -> None:
+def test_containers_stop_when_outlast_is_killed(seconds: int) -> None:
     need_daemon()
     before = at_the_daemon()
     tool = subprocess.Popen(
@@ -145,7 +145,7 @@ def test_containers_end_with_the_tool_that_was_killed(seconds: int) -> None:
 
 
 @pytest.mark.slow
-def test_a_daemon_that_restarts_in_mid_drill_is_told_of_and_leaves_nothing(tmp_path: Path) -> None:
+def test_a_daemon_restart_during_a_drill_is_reported_and_leaves_nothing(tmp_path: Path) -> None:
     need_daemon()
     before = at_the_daemon()
     told = tmp_path / "stderr"

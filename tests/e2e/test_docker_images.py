@@ -69,7 +69,7 @@ def test_a_system_runs_on_the_postgresql_of_a_users_image(system: str, more: lis
         (["--image", DEBIAN, "--runtime", "netns"], "an image requires the docker runtime"),
     ],
 )
-def test_an_image_that_will_not_do_is_refused_with_nothing_made(words: list[str], reason: str) -> None:
+def test_an_unusable_image_is_rejected_and_nothing_is_created(words: list[str], reason: str) -> None:
     before = at_the_daemon()
     refused = outlast("up", *words)
     assert refused.code == 64 and reason in refused.err, refused.err

@@ -1,4 +1,4 @@
-"""What keeps a lab of containers from coming up is told in one line; nothing is made, nothing of others touched."""
+"""Each reason that a Docker lab cannot start is reported, and nothing is created or changed."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def docker(*words: str) -> None:
     subprocess.run(["docker", *words], check=True, capture_output=True)
 
 
-def test_a_socket_that_the_user_may_not_open(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_socket_without_permission_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(tmp_path / "s"))
         (tmp_path / "s").chmod(0)
@@ -36,7 +36,7 @@ def test_a_socket_that_the_user_may_not_open(tmp_path: Path, monkeypatch: pytest
         refused("permission denied while connecting to the Docker daemon", user="ordinary")
 
 
-def test_an_old_api(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_old_api_version_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     class OldDaemon(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             self.wfile.write(b'HTTP/1.0 200 OK\r\n\r\n{"ApiVersion": "1.39"}')
@@ -47,7 +47,7 @@ def test_an_old_api(monkeypatch: pytest.MonkeyPatch) -> None:
         refused("supports API version 1.39")
 
 
-def test_a_name_network_subnet_or_port_that_is_somebody_elses() -> None:
+def test_a_name_network_subnet_or_port_in_use_is_rejected() -> None:
     need_daemon()
     docker("create", "--name=pg-node-2", "--network=none", outlast("image", "build").out.strip(), "true")
     docker("network", "create", "--subnet=172.27.9.0/24", "theirs")
@@ -65,7 +65,7 @@ def test_a_name_network_subnet_or_port_that_is_somebody_elses() -> None:
         docker("network", "rm", "theirs")
 
 
-def test_a_full_disk_under_the_daemon(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_docker_data_directory_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     with small_daemon() as (address, data):
         monkeypatch.setenv("DOCKER_HOST", address)
         assert outlast("image", "build").code == 0

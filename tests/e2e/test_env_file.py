@@ -1,4 +1,4 @@
-"""``up --env-file``: a person's own passwords work, and are nowhere but where passwords belong."""
+"""``up --env-file``: the user's passwords work, and are stored only in private files."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MAY_HOLD = {"credentials.json", "pgpass", "patroni.pgpass", "patroni.yml"}
 """Patroni reads the superuser's password from its own configuration."""
 
 
-def test_passwords_of_an_env_file_are_used_and_kept_only_where_passwords_belong(tmp_path: Path) -> None:
+def test_env_file_passwords_are_used_and_stored_only_in_private_files(tmp_path: Path) -> None:
     env = tmp_path / "env.test"
     env.write_text(
         f"APP_USER=clinic\nAPP_PASSWORD='{APP}'\nPOSTGRES_PASSWORD=\"{SUPER}\"\n"

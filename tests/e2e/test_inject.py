@@ -39,7 +39,7 @@ def lab(shared: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return "by-hand"
 
 
-def test_inject_heal_and_load(lab: str) -> None:
+def test_a_lab_can_take_a_fault_be_healed_and_run_a_workload(lab: str) -> None:
     paused = outlast(
         "inject", "process_pause", "--on", "one-standby", "--set", "process=postgres", "--seed", "1", "--json"
     )
@@ -60,9 +60,7 @@ def test_inject_heal_and_load(lab: str) -> None:
     assert load.json["ops"]["invoked"] > 200
 
 
-def test_a_tool_that_dies_while_it_injects_leaves_something_that_can_be_healed(
-    lab: str, tmp_path: Path
-) -> None:
+def test_an_injection_killed_midway_can_be_healed(lab: str, tmp_path: Path) -> None:
     words = ("inject", "rolling_restart", "--on", "all", "--set", "off_s=20")
     with (tmp_path / "out").open("w") as out:
         tool = subprocess.Popen(command(*words), stdout=out, stderr=out)

@@ -18,7 +18,7 @@ duration: 6s
 
 
 @pytest.mark.slow
-def test_a_matrix_sets_systems_side_by_side_and_says_why_one_is_left_out(tmp_path: Path) -> None:
+def test_a_matrix_compares_systems_and_explains_a_skipped_one(tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(QUICK)
     words = ("--systems", "patroni,etcd", "--drills", str(drill), "--profiles", "fast", "--seed", "3")

@@ -347,7 +347,7 @@ MANAGER = (
 
 @pytest.mark.slow
 @needs(*TOOLS)
-def test_the_cluster_managers_commands() -> None:
+def test_the_cluster_managers_session_works_with_outlasts_commands() -> None:
     try:
         play(MANAGER)
     finally:

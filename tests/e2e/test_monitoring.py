@@ -74,7 +74,9 @@ def ask(port: int, query: str) -> list[dict[str, Any]]:
     return list(answer["data"]["result"])
 
 
-def test_prometheus_knows_every_standbys_lag_and_status_shows_who_watches(ports: dict[str, int]) -> None:
+def test_prometheus_has_every_standbys_lag_and_status_lists_the_monitoring_services(
+    ports: dict[str, int],
+) -> None:
     series = until(
         lambda: ask(ports["prometheus"], "pg_stat_replication_replay_lag_bytes"), "the standbys' lag", 20
     )
@@ -92,7 +94,7 @@ def test_prometheus_knows_every_standbys_lag_and_status_shows_who_watches(ports:
 
 
 @pytest.mark.slow
-def test_a_node_that_hangs_delays_no_other_and_is_told_of(ports: dict[str, int]) -> None:
+def test_a_hung_node_is_reported_down_and_does_not_slow_the_scrape(ports: dict[str, int]) -> None:
     hung = outlast("inject", "process_pause", "--on", "pg-node-3", "--set", "process=postgres", "--json")
     assert hung.code == 0, hung.err
     until(lambda: 'outlast_node_up{node="pg-node-3"} 0.0' in get(ports["exporter"]), "the hung node", 10)
@@ -118,7 +120,7 @@ groups:
 """
 
 
-async def test_rules_of_ones_own_fire_on_a_cause_and_those_that_never_can_are_told_with_what_they_lack(
+async def test_user_rules_fire_on_a_fault_and_missing_series_are_reported(
     ports: dict[str, int], tmp_path: Path
 ) -> None:
     (tmp_path / "rules.yml").write_text(OWN_RULES)
@@ -153,7 +155,7 @@ async def test_rules_of_ones_own_fire_on_a_cause_and_those_that_never_can_are_to
 
 
 @pytest.mark.slow
-def test_the_figures_go_on_through_a_failover(ports: dict[str, int]) -> None:
+def test_metrics_stay_available_through_a_failover(ports: dict[str, int]) -> None:
     """Scraped once a second from outside: never over two scrapes without an answer, and none slow."""
     took: list[float] = []
     missed: list[int] = [0]
@@ -191,7 +193,7 @@ def test_the_figures_go_on_through_a_failover(ports: dict[str, int]) -> None:
 
 
 @pytest.mark.slow
-def test_every_panel_of_every_dashboard_of_this_system_shows_something(ports: dict[str, int]) -> None:
+def test_every_panel_of_this_systems_dashboards_has_data(ports: dict[str, int]) -> None:
     """While a drill runs, so that its panels have something to show."""
     boards = [board for board in DASHBOARDS if board.system == "patroni"]
     assert len(boards) == 3

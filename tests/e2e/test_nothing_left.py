@@ -102,7 +102,7 @@ def test_ctrl_c_in_the_middle_of_a_drill_heals_and_removes_everything(tmp_path: 
     assert traces(state_folder()) == []
 
 
-def test_a_tool_killed_in_a_drill_takes_its_lab_with_it(tmp_path: Path) -> None:
+def test_killing_outlast_during_a_drill_ends_its_lab(tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(DRILL.replace("duration: 1.5s", "duration: 60s"))
     with (tmp_path / "out").open("w") as out:

@@ -101,7 +101,7 @@ def test_a_standby_in_maintenance_stays_stopped_and_comes_back(lab: str) -> None
 
 
 @pytest.mark.slow
-def test_settings_change_on_every_node_and_go_back_when_one_does_not_take_them(lab: str) -> None:
+def test_settings_change_on_every_node_and_roll_back_if_one_rejects_them(lab: str) -> None:
     at_once = outlast("set", "work_mem=9MB", "--json")
     assert at_once.json["restarted"] == [], at_once.err
     rolled = outlast("set", "max_connections=120", "--json")
@@ -124,7 +124,7 @@ def test_settings_change_on_every_node_and_go_back_when_one_does_not_take_them(l
 
 @pytest.mark.slow
 @needs("pg_autoctl")
-def test_pg_auto_failover_lets_nodes_go_whether_they_run_or_not() -> None:
+def test_pg_auto_failover_removes_running_and_powered_off_nodes() -> None:
     up = outlast("up", "pg_auto_failover", "--profile", "fast", "--set", "ports={}", "--set", "services=[]")
     assert up.code == 0, up.err
     try:

@@ -1,4 +1,4 @@
-"""A load on a cluster that is not ours: a raftlog of plain processes on loopback, found by its address alone."""
+"""``load`` on an external cluster: raftlog processes on loopback, given only by their address."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCl
         (("log", "--bootstrap", "127.0.0.1:1"), 1, "cannot connect to"),
     ],
 )
-def test_what_cannot_be_loaded_is_said_in_a_line(words: tuple[str, ...], code: int, said: str) -> None:
+def test_invalid_load_arguments_give_a_clear_error(words: tuple[str, ...], code: int, said: str) -> None:
     done = outlast_in_process("load", *words)
     assert (done.code, "Traceback" in done.err) == (code, False), done.err
     assert said in done.err
@@ -94,7 +94,7 @@ def test_a_load_without_an_acknowledgement_is_stored(
     assert "experiment" in [check["name"] for check in report["checks"]]
 
 
-def test_a_server_of_another_protocol_is_no_kafka(cluster: LocalCluster) -> None:
+def test_a_server_that_does_not_speak_kafka_is_reported(cluster: LocalCluster) -> None:
     done = outlast_in_process("load", "log", "--bootstrap", next(iter(cluster.nodes.values())).admin)
     assert done.code == 1
     assert "cannot connect to" in done.err

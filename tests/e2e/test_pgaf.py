@@ -16,7 +16,7 @@ pytestmark = needs("pg_autoctl")
 EXAMPLE = Path(__file__).parents[2] / "examples" / "power-failure.pgaf"
 
 
-def test_steps_pass_until_one_that_is_wrong(tmp_path: Path) -> None:
+def test_steps_pass_until_the_first_failing_one(tmp_path: Path) -> None:
     file = tmp_path / "wrong.pgaf"
     file.write_text(
         EXAMPLE.read_text() + "step wrong { assert west state is secondary }\nstep never { sleep 1s }"

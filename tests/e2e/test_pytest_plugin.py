@@ -1,4 +1,4 @@
-"""The pytest plugin on real clusters: as a person's project has it, under pytest-xdist, killed, and failing."""
+"""The pytest plugin on real clusters: in a user's project, under pytest-xdist, killed, and failing."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_a_project_passes_beside_a_failing_test_whose_logs_and_history_are_kept(
     assert lookup.labs() == ()
 
 
-def test_a_system_without_a_manager_has_somebody_in_charge_of_it() -> None:
+def test_a_system_without_a_manager_is_failed_over_by_the_simulated_operator() -> None:
     with outlast.cluster("streaming", nodes=2, sync="on", profile="fast") as c:
         old = c.primary
         with c.history(rate="50/s") as load, c.inject("host_power_off", on="primary"):
@@ -109,7 +109,7 @@ def test_a_system_without_a_manager_has_somebody_in_charge_of_it() -> None:
 
 
 @pytest.mark.slow
-def test_a_killed_run_leaves_nothing_that_the_next_one_does_not_remove(tmp_path: Path) -> None:
+def test_the_next_run_cleans_up_after_a_killed_run(tmp_path: Path) -> None:
     (tmp_path / "test_long.py").write_text(
         "import time\ndef test_a(ha_cluster):\n    print('UP', flush=True)\n    time.sleep(120)\n"
     )
@@ -150,7 +150,7 @@ def test_the_example_of_testing_a_program_passes() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_the_wheel_in_an_empty_environment_is_all_that_a_stranger_needs(tmp_path: Path) -> None:
+def test_the_wheel_alone_runs_a_cluster_test_in_an_empty_environment(tmp_path: Path) -> None:
     """Build it, install it with pytest and xdist alone, and run a ten-line test on two workers."""
     wheels, project, python = tmp_path / "wheels", tmp_path / "project", tmp_path / "venv/bin/python"
     _run([sys.executable, "-m", "pip", "wheel", "--no-deps", "-w", str(wheels), str(ROOT)])

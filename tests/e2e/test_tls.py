@@ -1,4 +1,4 @@
-"""``tls=on``: nothing readable crosses the lab's wires, strangers are refused, and broken certificates bite."""
+"""``tls=on``: all traffic is encrypted, and clients and servers verify each other's certificates."""
 
 from __future__ import annotations
 

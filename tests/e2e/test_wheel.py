@@ -1,4 +1,4 @@
-"""The wheel in an empty environment, without extras: what a person has who installs Outlast beside her own tests."""
+"""The wheel in an empty environment without extras, as a user installs it beside their own tests."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "venv/bin"
 
 
-def test_the_command_has_the_version(installed: Path, tmp_path: Path) -> None:
+def test_the_command_prints_the_package_version(installed: Path, tmp_path: Path) -> None:
     done = run([installed / "outlast", "--version"], tmp_path)
     assert done.stdout.strip().endswith(outlast.__version__), done.stderr
 
@@ -52,9 +52,7 @@ def test_a_test_of_ten_lines_breaks_a_cluster(installed: Path, tmp_path: Path) -
     assert "1 passed" in done.stdout, done.stdout + done.stderr
 
 
-def test_what_an_extra_lacks_is_refused_with_the_command_that_installs_it(
-    installed: Path, tmp_path: Path
-) -> None:
+def test_a_missing_extra_is_reported_with_its_install_command(installed: Path, tmp_path: Path) -> None:
     for arguments in (["suite", "raft-failure"], ["drill", "isolation"], ["serve"]):
         done = run([installed / "outlast", *arguments], tmp_path)
         assert done.returncode == 64, done.stderr
