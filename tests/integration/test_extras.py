@@ -1,4 +1,4 @@
-"""What an extra lacks is a refusal with the command that installs it, exit 64, and never a traceback."""
+"""A missing extra gives its install command and exit code 64, never a traceback."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_the_extras_are_those_of_the_distribution() -> None:
         ("web", ["serve", "--port", "0"]),
     ],
 )
-def test_a_command_that_needs_an_extra_is_refused_with_what_installs_it(
+def test_a_command_that_needs_an_extra_is_refused_with_the_install_command(
     extra: str, arguments: list[str], tmp_path: Path
 ) -> None:
     history = tmp_path / "history.edn"
@@ -113,7 +113,7 @@ def test_a_bench_is_refused_without_what_it_needs(absent: str, tmp_path: Path) -
     assert "Traceback" not in done.stderr
 
 
-def test_raftlog_alone_says_what_is_not_installed(tmp_path: Path) -> None:
+def test_raftlog_reports_its_missing_dependencies(tmp_path: Path) -> None:
     config = tmp_path / "node.toml"
     config.write_text(
         f"""

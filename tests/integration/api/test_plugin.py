@@ -1,4 +1,4 @@
-"""The pytest plugin, on clusters that only say what they were asked for."""
+"""The pytest plugin, on fake clusters that record how they were requested."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def asked() -> list[tuple[str, dict[str, Any]]]:
     return [(one.what, one.settings) for one in Told.made]
 
 
-def test_a_module_shares_one_cluster_and_a_marker_says_which(project: pytest.Pytester) -> None:
+def test_a_module_shares_one_cluster_that_a_marker_selects(project: pytest.Pytester) -> None:
     project.makepyfile(
         test_default="def test_a(ha_cluster): assert ha_cluster.is_up\ndef test_b(ha_cluster): assert ha_cluster.is_up",
         test_marked="""
@@ -80,7 +80,7 @@ def test_scope_comes_from_the_marker_or_the_ini_file(project: pytest.Pytester) -
     assert "must be one of function, class" in refused.stdout.str() + refused.stderr.str()
 
 
-def test_one_test_runs_on_several_systems_when_it_says_so(project: pytest.Pytester) -> None:
+def test_indirect_parameters_run_one_test_on_several_systems(project: pytest.Pytester) -> None:
     project.makepyfile(
         """
         import pytest
@@ -102,7 +102,7 @@ def test_ini_file_and_command_line_choose_cluster_and_limits(project: pytest.Pyt
     assert (Told.made[0].limits.failover_s, Told.made[0].limits.lag_s) == (45.0, 0.5)
 
 
-def test_hosts_and_ports_lead_to_a_cluster_that_is_not_ours(project: pytest.Pytester) -> None:
+def test_hosts_and_ports_select_an_external_cluster(project: pytest.Pytester) -> None:
     project.makeini(
         "[pytest]\nha_hosts = db1 db2\nha_ports = 5432 5433\nha_user = app\nha_passfile = /etc/my pass"
     )
@@ -184,7 +184,7 @@ def test_a_cluster_that_does_not_come_up_is_an_error_never_a_skip(
     failed.stdout.fnmatch_lines([f"*cannot start the cluster: {error}*"])
 
 
-def test_a_fault_that_cannot_be_had_skips_the_test_with_its_reason(project: pytest.Pytester) -> None:
+def test_an_unavailable_fault_skips_the_test_with_its_reason(project: pytest.Pytester) -> None:
     project.makepyfile(
         """
         from outlast.errors import UnavailableError
@@ -204,7 +204,7 @@ def test_a_fault_that_cannot_be_had_skips_the_test_with_its_reason(project: pyte
         ("'patroni', 3, 4", "invalid ha_cluster marker"),
     ],
 )
-def test_a_marker_that_makes_no_sense_is_told_with_its_test(
+def test_an_invalid_marker_is_reported_with_its_test(
     project: pytest.Pytester, marker: str, said: str
 ) -> None:
     project.makepyfile(f"import pytest\n@pytest.mark.ha_cluster({marker})\ndef test_a(ha_cluster): pass")
@@ -214,7 +214,7 @@ def test_a_marker_that_makes_no_sense_is_told_with_its_test(
     assert not Told.made
 
 
-def test_a_run_that_uses_no_cluster_imports_nothing_of_the_house() -> None:
+def test_loading_the_plugin_imports_almost_nothing_of_outlast() -> None:
     """What every pytest run in the environment pays for: the plugin's own module and the package's name."""
     program = (
         "import pytest, sys; before = set(sys.modules); import outlast.pytest_plugin; "

@@ -89,7 +89,7 @@ async def test_an_outage_that_never_ended_is_a_lower_bound_that_no_rto_accepts(a
     assert "manager none >47.0 s [FAIL]" in text and "RTO above" not in text
 
 
-async def test_a_cluster_that_does_not_start_is_reported_in_its_own_words(assess):
+async def test_a_cluster_that_does_not_start_is_reported_with_its_own_error(assess):
     error = {"kind": "cluster", "message": "Patroni cannot clone db3:\n    no such method: base_backup"}
     error["hint"] = "the hosts' logs are in /logs"
     result = await assess(ScriptedLabs(lambda *_: RunEnd(3, {"error": error})))

@@ -1,4 +1,4 @@
-"""Campaigns of runs that never ran: each ends as an executor with a known rate of failure says."""
+"""Campaigns on a simulated executor with a known failure rate."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ async def test_the_planted_rate_is_within_the_interval_of_95_in_100_campaigns(
     assert held >= 95
 
 
-async def test_a_killed_campaign_goes_on_with_no_verdict_twice_and_none_lost(tmp_path: Path) -> None:
+async def test_a_killed_campaign_resumes_without_duplicate_or_lost_runs(tmp_path: Path) -> None:
     cells = (("sync=on",), ("sync=off",))
     store = stored(tmp_path, cells)
     with pytest.raises(ConnectionError):
@@ -113,7 +113,7 @@ async def test_a_killed_campaign_goes_on_with_no_verdict_twice_and_none_lost(tmp
     assert sorted(alone.runs, key=str) == sorted(whole.runs, key=str)
 
 
-async def test_what_the_machine_was_too_busy_for_is_begun_again_and_never_counted(tmp_path: Path) -> None:
+async def test_an_overloaded_run_is_retried_and_never_counted(tmp_path: Path) -> None:
     said: list[str] = []
     store, executor = stored(tmp_path), Simulated(0.0, places=4, busy=0.4)
     await Campaign(store, executor, Until(50), said.append).run()
@@ -152,7 +152,7 @@ async def test_a_cell_that_cannot_run_here_is_left_out_with_its_reason(tmp_path:
     assert (ran.counted, left_out.runs, left_out.skipped) == (20, 0, "pgpool is not installed")
 
 
-async def test_settings_that_differ_are_told_apart_and_failures_have_their_kinds(tmp_path: Path) -> None:
+async def test_differing_settings_are_detected_and_failures_are_grouped_by_signature(tmp_path: Path) -> None:
     store = stored(tmp_path, (("sync=on",), ("sync=off",)))
     await Campaign(store, Simulated(0.2), Until(60), lambda _text: None).run()
     found = campaign_report(store)
@@ -170,7 +170,7 @@ def test_ten_thousand_runs_are_all_counted(tmp_path: Path) -> None:
     assert campaign_report(store).cells[0].counted == 10_000
 
 
-def test_a_campaign_has_one_tool_at_a_time_and_what_is_none_is_refused(tmp_path: Path) -> None:
+def test_a_campaign_is_locked_to_one_process_and_an_invalid_store_is_rejected(tmp_path: Path) -> None:
     store = stored(tmp_path)
     with store.locked(), pytest.raises(UnavailableError, match="another process"), store.locked():
         pass
@@ -179,7 +179,7 @@ def test_a_campaign_has_one_tool_at_a_time_and_what_is_none_is_refused(tmp_path:
         CampaignStore.load(tmp_path)
 
 
-def test_a_list_of_runs_has_the_verdict_of_a_campaign(capsys: pytest.CaptureFixture[str]) -> None:
+def test_ls_runs_shows_a_campaigns_verdict(capsys: pytest.CaptureFixture[str]) -> None:
     store = stored(new_run_folder("campaign"))
     store.add(CampaignRun("", 0, 1, "pass"))
     assert run(["ls", "runs", "--json"]) == 0
@@ -201,7 +201,7 @@ def test_stores_are_kept_for_failures_alone(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("jobs", "cost", "places"), [(None, 0.06, 6), (None, 0.001, 9), (None, 0.6, 1), (3, 0.6, 3)]
 )
-async def test_as_many_run_at_once_as_cores_and_memory_carry(
+async def test_parallelism_is_limited_by_cores_and_memory(
     jobs: int | None, cost: float, places: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Machine(LocalExecutor):

@@ -35,7 +35,7 @@ CHAOS = chaos_drill("all", 400, 3, CLUSTER)
 
 
 @pytest.mark.parametrize("culprits", [{7}, {0, 29}, {3, 4, 17}, set()])
-async def test_a_schedule_shrinks_to_the_faults_that_do_it_together(culprits: set[int]) -> None:
+async def test_a_schedule_shrinks_to_the_faults_that_fail_together(culprits: set[int]) -> None:
     asked: list[Kept] = []
 
     async def fails(kept: Kept) -> bool:
@@ -72,7 +72,7 @@ def shrinker_on(executor: Planted, folder: Path) -> Shrinker:
 
 
 @pytest.mark.parametrize(("is_suspected", "runs_max"), [(True, 12), (False, 60)])
-async def test_a_failure_that_is_not_exact_shrinks_to_its_fault(
+async def test_a_flaky_failure_shrinks_to_its_fault(
     is_suspected: bool, runs_max: int, tmp_path: Path
 ) -> None:
     faults = [str(entry.fault) for entry in CHAOS.timeline]
@@ -142,7 +142,7 @@ def test_a_schedule_without_some_faults_takes_less_time_and_keeps_its_order() ->
 
 
 @pytest.mark.parametrize("sets", [["profile=fast"], ["dataset=null", "ports={}"]])
-def test_the_file_brings_its_cluster_along(sets: list[str], tmp_path: Path) -> None:
+def test_a_written_drill_includes_its_cluster(sets: list[str], tmp_path: Path) -> None:
     from outlast.config import preset_names
     from outlast.config.writing import written_drill
 

@@ -24,7 +24,7 @@ from outlast.run.plan import make_plan
 
 
 @pytest.mark.parametrize("true", [0.5, 19.0, 20.4, 47.0, 1000.0])
-async def test_a_boundary_is_found_also_where_nobody_expected_it(true: float) -> None:
+async def test_a_boundary_is_found_even_outside_the_expected_range(true: float) -> None:
     asked: list[float] = []
 
     async def fails(value: float) -> bool:
@@ -66,7 +66,7 @@ def tuned(words: str) -> str:
     return CliRunner().invoke(tune, words.split(), catch_exceptions=False, standalone_mode=False).stdout
 
 
-def test_what_meets_all_objectives_is_recommended_and_written(tmp_path: Path) -> None:
+def test_settings_that_meet_all_objectives_are_recommended_and_written(tmp_path: Path) -> None:
     report = json.loads(tuned(f"patroni --rto 30s --tolerate dcs=10s -o {tmp_path}/out --json"))
     assert [setting["misses"] for setting in report["settings"]] == [["dcs"], []]
     assert report["recommended"]["values"] == {"ttl": 24, "loop_wait": 1, "retry_timeout": 11}
@@ -88,7 +88,7 @@ def test_the_primary_stays_off_until_the_clients_recover(monkeypatch: pytest.Mon
     }
 
 
-def test_values_that_are_listed_are_measured_and_none_may_do() -> None:
+def test_listed_values_are_measured_and_all_may_miss_the_objectives() -> None:
     printed = tuned("patroni --rto 30s --tolerate stall=25s --set patroni.ttl=20,40")
     assert all(words in printed for words in ("misses the stall", "misses the rto", "None of the measured"))
 
@@ -111,7 +111,7 @@ def test_what_cannot_be_measured_is_an_error(words: str, reason: str) -> None:
 
 @pytest.mark.parametrize("profile", ["default", "fast"])
 @pytest.mark.parametrize("system", ["patroni", "pg_auto_failover", "pgpool", "repmgr"])
-def test_the_most_patient_timing_is_legal_and_within_the_objective(system: str, profile: str) -> None:
+def test_the_longest_timeouts_are_valid_and_within_the_objective(system: str, profile: str) -> None:
     def cluster(settings: Sequence[str]) -> ClusterSpec:
         return load_cluster(system, [f"profile={profile}", *settings])
 
@@ -120,7 +120,7 @@ def test_the_most_patient_timing_is_legal_and_within_the_objective(system: str, 
     assert illegal_timing(least) == illegal_timing(most) == ""
 
 
-def test_a_timing_that_is_worse_in_every_respect_is_not_on_the_front() -> None:
+def test_a_dominated_timing_is_not_on_the_pareto_front() -> None:
     measured = [
         Tolerance((), {"stall": Boundary(stall_s, None)}, (0, 0), outage_s, 1)
         for stall_s, outage_s in ((5, 8), (20, 25), (15, 25), (99, None))
@@ -128,12 +128,12 @@ def test_a_timing_that_is_worse_in_every_respect_is_not_on_the_front() -> None:
     assert pareto_front(measured) == measured[:2]
 
 
-def test_one_lucky_run_meets_no_objective() -> None:
+def test_one_lucky_run_does_not_satisfy_an_objective() -> None:
     lucky = Tolerance((), {"stall": Boundary(28, 29)}, (20, 40), 35, 5)
     assert [lucky.shortfalls(60, {"stall": stall_s}) for stall_s in (20, 28)] == [[], ["stall"]]
 
 
 @pytest.mark.parametrize(("setting", "ttls"), [("ttl=30", [30]), ("retry_timeout=10", [21, 54])])
-def test_what_the_user_has_set_stays_and_the_rest_fits_it(setting: str, ttls: list[int]) -> None:
+def test_the_users_settings_are_kept_and_the_others_adapt(setting: str, ttls: list[int]) -> None:
     report = json.loads(tuned(f"patroni --rto 60s --within 9 --set patroni.{setting} --json"))
     assert [measured["values"]["ttl"] for measured in report["settings"]] == ttls

@@ -28,7 +28,7 @@ from outlast.testing.simulated_objects import concurrent_history
         ("kv", 50, None, 0.1, "order of appends"),
     ],
 )
-def test_a_crowd_is_decided_and_the_method_is_named(
+def test_a_highly_concurrent_history_is_decided_and_the_method_is_named(
     model: str, processes: int, values: int | None, crashed: float, method: str
 ) -> None:
     ops = concurrent_history(model, 1_000, processes=processes, values=values, crash_share=crashed)
@@ -63,7 +63,7 @@ def test_a_correct_queue_with_equal_elements_balances(crashed: float) -> None:
     ],
     ids=["a slow dequeue took the first of two equal elements", "nil is an element"],
 )
-def test_a_queue_that_was_empty_may_say_so(history: str) -> None:
+def test_a_queue_may_be_empty_after_a_concurrent_dequeue_or_hold_nil(history: str) -> None:
     assert worst(finding.verdict for finding in judge(History(sketch(history)), "queue")) == "pass"
 
 

@@ -119,7 +119,7 @@ def test_verdict_is_that_of_brute_force(seed: int, by_level: bool) -> None:
 
 @settings(max_examples=CLEAN, deadline=None)
 @given(st.integers(0, 2**32))
-def test_correct_register_is_never_accused(seed: int) -> None:
+def test_a_correct_register_always_passes(seed: int) -> None:
     rng = random.Random(seed)
     ops = register_history(
         rng.randint(1, 60),
@@ -155,7 +155,7 @@ def test_explanation_names_op_states_and_prefix() -> None:
     assert "process 1 read 1, but" in finding.summary
 
 
-def test_a_write_of_the_same_value_is_not_taken_early() -> None:
+def test_a_repeated_write_of_the_same_value_may_be_linearized_later() -> None:
     # The second write of 1 must come after that of 2, although the register holds 1 already.
     history = "0 does write 1\n1 invoke write 1\n2 does write 2\n3 does read 1\n1 ok"
     assert check(sketch(history)).verdict == "pass"
@@ -170,18 +170,18 @@ def test_keys_are_independent_and_so_are_jepsens_tuples() -> None:
     assert bad.evidence[0].details["object"] == "7"
 
 
-def test_history_without_client_ops_is_a_pass_that_says_so() -> None:
+def test_history_without_client_ops_passes_with_a_note() -> None:
     finding = check(read_jepsen_edn("{:process :nemesis :type :info :f :start}"))
     assert (finding.verdict, finding.summary) == ("pass", "no client operations to check")
 
 
-def test_unknown_function_is_no_verdict() -> None:
+def test_an_unknown_function_gives_unknown() -> None:
     finding = check(sketch("0 does write 1\n0 does frobnicate 2"))
     assert finding.verdict == "unknown"
     assert "op 1 calls :frobnicate" in finding.summary
 
 
-def test_a_million_crashed_writes_are_one_class() -> None:
+def test_a_million_crashed_writes_do_not_overwhelm_the_search() -> None:
     n = 1_000_000
     base = register_history(200, seed=3, stale_at=150)
     crashed = {
@@ -205,7 +205,7 @@ def test_a_million_crashed_writes_are_one_class() -> None:
     assert check(Ops(**columns), timeout_s=60).verdict == "fail"
 
 
-def test_deadline_and_memory_give_unknown_with_what_was_searched() -> None:
+def test_a_deadline_or_memory_limit_gives_unknown_with_its_reason() -> None:
     ops = sketch("\n".join(f"{p} invoke add {2 << p}" for p in range(24)) + f"\n95 does read {(2 << 23) + 1}")
     late = check(ops, "counter", timeout_s=0.3)
     assert late.verdict == "unknown"
@@ -225,7 +225,7 @@ def test_a_hard_key_does_not_starve_a_cheap_illegal_one() -> None:
 
 
 @pytest.mark.parametrize("model", sorted(MODELS))
-def test_model_steps_are_pure_and_refuse_nothing_of_their_own(model: str) -> None:
+def test_each_models_function_sets_are_consistent(model: str) -> None:
     spec = MODELS[model]
     assert spec.matches <= spec.pure <= spec.functions
     assert spec.overwrites <= spec.functions - spec.pure

@@ -65,7 +65,7 @@ def test_elements_in_the_wrong_order_among_a_hundred_clients_are_found(model: st
         ("set", "0 does add 1\n1 does read [1, 9]"),
     ],
 )
-def test_a_value_that_nobody_wrote_is_found_by_looking(model: str, history: str) -> None:
+def test_a_value_that_was_never_written_is_found_without_search(model: str, history: str) -> None:
     # Two dozen open writes of the same value twice: no test applies and a search would not end.
     asks = {"queue": "enqueue", "set": "add"}.get(model, "write")
     crowd = "\n".join(f"{p} invoke {asks} {100 + p // 2}" for p in range(10, 58))
@@ -96,7 +96,7 @@ def test_thirty_clients_on_a_set_are_decided_without_search() -> None:
     assert check(grown(2), "set").verdict == "fail"
 
 
-def test_a_chain_of_compare_and_sets_is_one_value() -> None:
+def test_a_chain_of_compare_and_sets_is_decided_by_the_zone_test() -> None:
     chain = "0 does write 1\n1 invoke cas [1, 2]\n2 invoke cas [2, 3]\n3 does read {}\n1 ok\n2 ok"
     assert "zone test" in check(sketch(chain.format(3)), "cas-register").summary
     assert check(sketch(chain.format(3)), "cas-register").verdict == "pass"
@@ -133,7 +133,7 @@ def test_thirty_clients_on_a_counter_are_searched_to_the_end() -> None:
     assert check(_counted(-500), "counter").verdict == "fail"
 
 
-def test_ops_that_do_the_same_are_not_tried_in_every_order() -> None:
+def test_identical_operations_are_not_tried_in_every_order() -> None:
     crowd = "\n".join(f"{p} invoke add 1" for p in range(40))
     finding = check(
         sketch(f"{crowd}\n90 does read 17\n" + "\n".join(f"{p} ok" for p in range(40))), "counter"
@@ -143,7 +143,7 @@ def test_ops_that_do_the_same_are_not_tried_in_every_order() -> None:
     assert check(wrong, "counter").verdict == "fail"
 
 
-def test_the_memory_limit_counts_what_states_take() -> None:
+def test_the_memory_limit_accounts_for_the_size_of_states() -> None:
     # Thirty open pushes of elements that occur twice: each configuration has a state of its own.
     crowd = "\n".join(f"{p} invoke push {p // 2 % 12}" for p in range(30))
     oks = "\n".join(f"{p} ok" for p in range(30))
@@ -175,5 +175,7 @@ def test_the_memory_limit_counts_what_states_take() -> None:
         ("semaphore", "0 does acquire\n1 does acquire", "fail"),
     ],
 )
-def test_stacks_mutexes_with_owners_and_semaphores(model: str, history: str, verdict: str) -> None:
+def test_stack_owner_mutex_and_semaphore_histories_get_the_right_verdicts(
+    model: str, history: str, verdict: str
+) -> None:
     assert check(sketch(history), model).verdict == verdict

@@ -1,4 +1,4 @@
-"""``up -i`` requires a terminal, asks again where an answer can't be, and writes down what was asked for."""
+"""``up -i`` requires a terminal, repeats a question after an invalid answer, and saves the cluster file."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.timeout(120)
 
 @pytest.mark.parametrize("preset", preset_names())
 @pytest.mark.parametrize("sets", [(), ("sync=off", "profile=fast", "version=15", "ports={}")])
-def test_what_is_written_loads_to_the_same_cluster(
+def test_a_written_cluster_file_loads_to_the_same_cluster(
     tmp_path: Path, preset: str, sets: tuple[str, ...]
 ) -> None:
     spec = load_cluster(preset, sets)
@@ -79,7 +79,7 @@ def test_answers_become_a_file_and_bad_ones_are_asked_again(tmp_path: Path) -> N
     assert outlast("ls", "labs", "--json").json == {"labs": []}
 
 
-def test_what_is_given_as_an_option_is_not_asked_and_giving_up_leaves_nothing(tmp_path: Path) -> None:
+def test_options_are_not_asked_again_and_aborting_leaves_nothing(tmp_path: Path) -> None:
     talk = Talk(
         "up", "etcd", "-i", "--profile", "fast", "--set", "nodes=1", "--set", "ports={}", cwd=str(tmp_path)
     )

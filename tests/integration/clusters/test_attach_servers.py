@@ -200,7 +200,7 @@ def test_another_file_is_left_alone(servers: PlainServers, text: str, reason: st
 
 
 @pytest.mark.parametrize("source", ["shop", "shop.yaml"])
-def test_detach_takes_what_attach_takes(servers: PlainServers, source: str) -> None:
+def test_detach_accepts_a_lab_name_or_its_file(servers: PlainServers, source: str) -> None:
     attach(servers.dsn())
     assert "different labs" in outlast_in_process("detach", source, "--lab", "other").err
     assert outlast_in_process("detach", source, "--json").json["lab"] == "shop"

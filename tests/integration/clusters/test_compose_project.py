@@ -1,4 +1,4 @@
-"""A compose project has what its cluster file says, secrets in one file, and refuses what it would not hold."""
+"""An exported Compose project matches its cluster file and keeps secrets in one file, or the export is refused."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_containers_have_the_names_addresses_and_ports_of_the_cluster_file() -> 
 
 
 @pytest.mark.parametrize("cluster", exportable_systems())
-def test_passwords_are_new_each_time_and_stand_in_one_file(cluster: str) -> None:
+def test_passwords_are_generated_each_time_and_kept_in_one_file(cluster: str) -> None:
     spec = with_monitoring(load_cluster(cluster), "grafana")
     first, second = compose_project(spec), compose_project(spec)
     passwords = [line.partition("=")[2] for line in first[SECRET_FILE].splitlines()]
@@ -51,7 +51,7 @@ def test_passwords_are_new_each_time_and_stand_in_one_file(cluster: str) -> None
 
 
 @pytest.mark.parametrize("cluster", exportable_systems())
-def test_containers_are_given_what_their_commands_and_scripts_name(cluster: str) -> None:
+def test_every_file_and_secret_that_containers_refer_to_is_in_the_project(cluster: str) -> None:
     files = compose_project(with_monitoring(load_cluster(cluster), "grafana"))
     scripts = {name: text for name, text in files.items() if name.endswith(".sh")}
     for name, text in scripts.items():
@@ -80,7 +80,7 @@ def test_the_exporter_finds_its_probes_among_the_files_of_the_project(cluster: s
     assert done.stdout.strip() == str(folder / f"outlast/plugins/{cluster}/exporter.py"), done.stderr
 
 
-def test_a_project_that_gets_monitoring_later_keeps_its_passwords_and_gets_what_it_lacks() -> None:
+def test_existing_passwords_are_kept_and_missing_ones_are_added() -> None:
     assert kept_passwords("A=1\nB=2\n", "A=7\nC=8\n") == "A=1\nB=2\nC=8\n"
     assert kept_passwords("A=1\nB=2", "A=7\nC=8\n") == "A=1\nB=2\nC=8\n"
 
@@ -106,6 +106,6 @@ def test_a_project_that_is_written_again_keeps_its_passwords(tmp_path: Path) -> 
         ("patroni", "disks=on", "disks=on"),
     ],
 )
-def test_what_containers_would_not_hold_is_refused(cluster: str, setting: str, why: str) -> None:
+def test_a_cluster_that_compose_cannot_express_is_refused(cluster: str, setting: str, why: str) -> None:
     with pytest.raises(UnavailableError, match=why):
         compose_project(load_cluster(cluster, [setting]))

@@ -92,7 +92,7 @@ async def test_nothing_is_fetched_that_would_not_help(preset, sets, asked_for, m
 @pytest.mark.parametrize(
     ("answer", "message"), [("y", "cannot fetch"), ("", "outlast install postgresql 37")]
 )
-def test_a_terminal_is_asked(answer: str, message: str) -> None:
+def test_a_terminal_user_is_asked_before_a_download(answer: str, message: str) -> None:
     talk = Talk(*MISSING)
     talk.answer(QUESTION, answer)
     assert talk.end()[0] == 64

@@ -40,7 +40,7 @@ async def test_only_the_standby_is_a_node_and_has_a_lag(servers: PlainServers) -
         assert [standby.name for standby in await standby_views(connection)] == ["db2"]
 
 
-async def test_without_pg_monitor_what_can_be_told_apart_still_is(servers: PlainServers) -> None:
+async def test_standbys_are_still_identified_without_pg_monitor(servers: PlainServers) -> None:
     found = await look(servers.dsn("db1", user="nobody"))
     assert {node.name for node in found.nodes[1:]} == {"db2", "db3"}
     assert found.failover.to is None

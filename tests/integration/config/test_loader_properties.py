@@ -160,7 +160,7 @@ def test_any_override_is_applied_or_refused(name, text, value):
 
 @examples
 @given(mutated())
-def test_what_loads_survives_being_stored(tmp_path, document):
+def test_any_spec_that_loads_round_trips_through_json(tmp_path, document):
     path = tmp_path / "mutated.json"
     path.write_text(json.dumps(document))
     for load in (load_cluster, load_drill):

@@ -172,7 +172,7 @@ async def at_every_step(
 
 
 @every_fault
-async def test_cancelled_at_any_await_it_heals_itself_and_leaves_no_entry(
+async def test_a_fault_cancelled_at_any_await_heals_itself_and_leaves_no_entry(
     fault: Fault, make_cluster: Callable[[], SimulatedCluster]
 ) -> None:
     async def cut(cluster: SimulatedCluster, place: int) -> bool:
@@ -185,7 +185,7 @@ async def test_cancelled_at_any_await_it_heals_itself_and_leaves_no_entry(
 
 
 @every_fault
-async def test_killed_at_any_await_it_is_healed_from_its_journal(
+async def test_a_fault_killed_at_any_await_is_healed_from_its_journal(
     fault: Fault, make_cluster: Callable[[], SimulatedCluster]
 ) -> None:
     async def cut(cluster: SimulatedCluster, place: int) -> bool:
@@ -195,7 +195,7 @@ async def test_killed_at_any_await_it_is_healed_from_its_journal(
 
 
 @every_fault
-async def test_cancelled_again_while_it_heals_it_stays_in_the_journal(
+async def test_a_fault_cancelled_again_while_healing_stays_in_the_journal(
     fault: Fault, make_cluster: Callable[[], SimulatedCluster]
 ) -> None:
     async def cut(cluster: SimulatedCluster, place: int) -> bool:
@@ -205,7 +205,7 @@ async def test_cancelled_again_while_it_heals_it_stays_in_the_journal(
 
 
 @every_fault
-async def test_a_healing_that_is_cut_short_can_be_done_again(
+async def test_an_interrupted_healing_can_be_repeated(
     fault: Fault, make_cluster: Callable[[], SimulatedCluster]
 ) -> None:
     async def cut(cluster: SimulatedCluster, place: int) -> bool:

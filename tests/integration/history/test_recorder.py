@@ -57,7 +57,7 @@ def test_every_op_is_read_once_with_what_was_recorded(tmp_path: Path, ops: int, 
     assert sorted([*read.invoke_pos.tolist(), *read.complete_pos.tolist()]) == list(range(2 * ops))
 
 
-def test_an_op_never_completed_is_info_for_ever_and_survives_many_seals(tmp_path: Path) -> None:
+def test_an_operation_that_never_completes_stays_info_across_many_seals(tmp_path: Path) -> None:
     with Recorder(tmp_path / "w0", clients=2, half_rows=8) as recorder:
         f, ok = recorder.function("append"), recorder.tag(Outcome.OK)
         recorder.invoke(1, f, 999, 5, key=3)
@@ -106,7 +106,7 @@ def test_workers_are_merged_in_order_of_invocation(tmp_path: Path) -> None:
     assert read.f_is("read").tolist() == [False, True, False] * 10
 
 
-def test_a_writer_that_outruns_its_reader_is_read_as_it_was(
+def test_a_reader_gets_a_consistent_snapshot_while_the_writer_continues(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The writer seals several halves between the reader's copy of the tail and its look at the stream."""
@@ -165,7 +165,7 @@ def test_a_missing_batch_is_an_error_and_not_a_shorter_history(tmp_path: Path) -
         read_ops(tmp_path)
 
 
-def test_what_is_no_recording_is_an_error_that_names_the_file(tmp_path: Path) -> None:
+def test_an_invalid_recording_is_an_error_that_names_the_file(tmp_path: Path) -> None:
     with pytest.raises(HistoryError, match="directory does not exist"):
         read_ops(tmp_path / "none")
     with pytest.raises(HistoryError, match="contains no recording"):

@@ -58,6 +58,6 @@ async def test_a_broken_relay_is_noticed(number: signal.Signals, words: str) -> 
         await until_async(lambda: words in through.trouble, "the trouble to be noticed")
 
 
-async def test_a_machine_without_python_says_so() -> None:
+async def test_a_missing_python_is_reported() -> None:
     with pytest.raises(HostError, match=r"app: the relay did not start: .*no-python"):
         await Tunnel.open("app", MachineAccess(("env",), "no-python"))

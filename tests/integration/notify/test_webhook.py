@@ -59,7 +59,7 @@ def heard() -> Iterator[Heard]:
     server.server_close()
 
 
-def test_an_event_arrives_with_all_that_is_said_of_it_and_its_signature(heard: Heard) -> None:
+def test_an_event_arrives_with_its_fields_and_signature(heard: Heard) -> None:
     sender = Sender(Receiver(heard.url, b"secret"))
     sender.tell("verdict", {"verdict": "pass", "lab": "l"})
     assert sender.close() == ""
@@ -79,7 +79,7 @@ def test_without_a_secret_nothing_is_signed(heard: Heard) -> None:
     assert "X-Outlast-Signature" not in heard.got[0][0]
 
 
-def test_a_receiver_that_refuses_is_tried_again_with_the_same_delivery(heard: Heard) -> None:
+def test_a_failed_delivery_is_retried_with_the_same_id(heard: Heard) -> None:
     heard.refuse = 2
     sender = Sender(Receiver(heard.url))
     sender.tell("failover", {"to": "b"})
@@ -88,7 +88,7 @@ def test_a_receiver_that_refuses_is_tried_again_with_the_same_delivery(heard: He
     assert len({headers["X-Outlast-Delivery"] for headers, _ in heard.got}) == 1
 
 
-def test_tries_are_bounded_and_what_was_lost_is_said(heard: Heard) -> None:
+def test_retries_are_bounded_and_undelivered_events_are_reported(heard: Heard) -> None:
     heard.refuse = 100
     sender = Sender(Receiver(heard.url))
     sender.tell("alert", {})
@@ -96,7 +96,7 @@ def test_tries_are_bounded_and_what_was_lost_is_said(heard: Heard) -> None:
     assert len(heard.got) == TRIES
 
 
-def test_a_dead_receiver_delays_nobody() -> None:
+def test_a_dead_receiver_does_not_block_the_sender() -> None:
     sender = Sender(Receiver(f"http://127.0.0.1:{free_ports(1)[0]}/"))
     start = time.monotonic()
     for _ in range(5000):
@@ -108,7 +108,7 @@ def test_a_dead_receiver_delays_nobody() -> None:
     assert "could not be delivered" in lost
 
 
-def test_a_receiver_that_hangs_delays_the_end_by_no_more_than_is_said(heard: Heard) -> None:
+def test_a_hanging_receiver_delays_closing_only_by_the_timeout(heard: Heard) -> None:
     heard.hang = threading.Event()
     sender = Sender(Receiver(heard.url))
     sender.tell("verdict", {})
@@ -120,7 +120,7 @@ def test_a_receiver_that_hangs_delays_the_end_by_no_more_than_is_said(heard: Hea
 @pytest.mark.parametrize(
     "url", ["", "nowhere", "ftp://h/", "http://", "http://h:x/", "http://h:0/", "file:///etc"]
 )
-def test_what_is_no_address_is_refused(url: str) -> None:
+def test_an_invalid_url_is_rejected(url: str) -> None:
     with pytest.raises(ConfigError, match="invalid webhook URL"):
         Receiver(url)
 
@@ -129,7 +129,7 @@ def test_the_secret_is_not_shown() -> None:
     assert "hidden" not in repr(Receiver("http://h/", b"hidden"))
 
 
-def test_who_is_told_comes_from_the_environment_when_nobody_was_chosen(
+def test_the_default_receiver_comes_from_the_environment(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.delenv(webhook.URL_VARIABLE, raising=False)

@@ -1,4 +1,4 @@
-"""Deleted records, against a list that forgets them too: what is kept, found by time, and back after a crash."""
+"""Retention agrees with a reference list on kept records and timestamp lookups, also after a crash."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def applied(machine: StateMachine, *entries: bytes) -> StateMachine:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_only_what_may_go_goes_and_a_crash_changes_nothing(seed: int, tmp_path: Path) -> None:
+def test_retention_deletes_only_eligible_records_and_survives_a_crash(seed: int, tmp_path: Path) -> None:
     rng = random.Random(seed)
     create = commands.create_topic(b"t", 1, {"segment.bytes": 20_000, "retention.ms": 30})
     machine = applied(StateMachine(tmp_path), create)

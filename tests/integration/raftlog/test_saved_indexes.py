@@ -88,7 +88,7 @@ def test_a_start_reads_only_what_no_index_covers(
     [lambda _: b"", lambda data: data[:-3], lambda data: data[:-8], lambda data: flipped(data, 200)],
     ids=["empty", "torn", "short", "flipped"],
 )
-def test_a_spoilt_index_is_made_anew(log: ReplicatedMachines, spoil: Callable[[bytes], bytes]) -> None:
+def test_a_corrupt_index_is_rebuilt(log: ReplicatedMachines, spoil: Callable[[bytes], bytes]) -> None:
     index = first(log, ".index")
     index.write_bytes(spoil(index.read_bytes()))
     for unread in (2, 3):
@@ -147,7 +147,7 @@ def test_a_file_that_is_too_short_is_refused_at_the_start(log: ReplicatedMachine
         log.crash()
 
 
-def test_an_index_goes_with_its_file(log: ReplicatedMachines) -> None:
+def test_an_index_is_deleted_with_its_file(log: ReplicatedMachines) -> None:
     log.apply(commands.delete_records(b"t", 0, -1))
     log.take_snapshot()
     assert list(log.partition.folder.iterdir()) == []

@@ -1,4 +1,4 @@
-"""The nemesis records what happened, whatever happened: unit tests with faults made for them."""
+"""The nemesis records every outcome of a fault. These tests use fake faults."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ async def run(toy: Toy, heal: str | float = "end", at_s: float = 0.05, cluster: 
     return nemesis
 
 
-async def test_a_fault_that_bit_is_recorded_with_its_times_and_healed_at_the_end() -> None:
+async def test_a_fault_that_took_effect_is_recorded_with_its_times_and_healed_at_the_end() -> None:
     toy = Toy()
     (record,) = (await run(toy)).records
     assert (record.fault, record.targets, record.effective, record.evidence) == (
@@ -96,7 +96,7 @@ async def test_a_fault_that_bit_is_recorded_with_its_times_and_healed_at_the_end
     assert toy.healed == 1
 
 
-async def test_a_look_that_is_under_way_at_the_end_is_finished_before_the_healing() -> None:
+async def test_a_probe_in_progress_at_the_end_finishes_before_the_healing() -> None:
     class SlowToSee(Toy):
         async def effective(self, cluster: Any, injection: Injection) -> Effect:
             return Effect(now_ns() > seen_from_ns and not self.healed, "looked")
@@ -134,7 +134,7 @@ async def test_a_failover_gets_the_time_that_the_cluster_allows_also_beyond_the_
     assert record.healed_ns is not None and record.healed_ns - record.at_ns >= SECOND_NS
 
 
-async def test_a_fault_that_did_not_bite_is_looked_at_for_a_while_and_said(monkeypatch: Any) -> None:
+async def test_a_fault_without_effect_is_recorded_as_ineffective(monkeypatch: Any) -> None:
     monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
     assert record.effective is False
@@ -162,7 +162,7 @@ async def test_a_slow_shutdown_counts_only_if_it_ends_by_itself(
     assert nemesis.records[0].effective is effective
 
 
-async def test_what_cannot_be_injected_looked_at_or_healed_is_a_record(monkeypatch: Any) -> None:
+async def test_errors_in_injecting_probing_and_healing_are_recorded(monkeypatch: Any) -> None:
     monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
     (record,) = (await run(Toy("act"))).records
     assert record.effective is False
@@ -175,7 +175,7 @@ async def test_what_cannot_be_injected_looked_at_or_healed_is_a_record(monkeypat
     assert "NOT HEALED: stuck" in record.evidence
 
 
-async def test_a_look_that_the_end_cuts_short_is_no_proof_that_a_fault_did_not_bite(monkeypatch: Any) -> None:
+async def test_a_probe_cut_short_by_the_end_leaves_the_effect_unknown(monkeypatch: Any) -> None:
     monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
 
     class Slow(Toy):
@@ -188,7 +188,7 @@ async def test_a_look_that_the_end_cuts_short_is_no_proof_that_a_fault_did_not_b
     assert "ended before" in record.evidence
 
 
-async def test_a_fault_that_showed_in_no_look_until_the_end_did_not_bite(monkeypatch: Any) -> None:
+async def test_a_fault_that_no_probe_confirmed_by_the_end_is_ineffective(monkeypatch: Any) -> None:
     monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 60)
     monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
@@ -259,7 +259,7 @@ async def test_a_held_fault_is_healed_only_when_the_clients_have_recovered(heal:
     assert nemesis.records[0].healing_ns >= released_ns
 
 
-async def test_the_time_after_a_held_fault_is_not_lost() -> None:
+async def test_a_held_fault_does_not_shorten_the_time_after_it() -> None:
     nemesis, _ = await run_held(0.1, down_s=0.7)
     assert now_ns() >= nemesis.start_ns + 1.2 * SECOND_NS
 

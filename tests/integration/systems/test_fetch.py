@@ -94,7 +94,7 @@ async def test_a_damaged_build_is_replaced(channel: Path) -> None:
         ("37", "does not run on this machine"),
     ],
 )
-async def test_a_version_that_cannot_be_had_leaves_nothing(channel: Path, version: str, reason: str) -> None:
+async def test_an_unavailable_version_leaves_nothing_behind(channel: Path, version: str, reason: str) -> None:
     publish(channel, "37.1", "exit 127")
     with pytest.raises(UnavailableError, match=reason):
         await fetch(version, quiet)

@@ -1,4 +1,4 @@
-"""The balancer's REST API over a pretended Pgpool-II: tokens, errors, and acts looked at before they are done."""
+"""The balancer's REST API on a fake Pgpool-II: tokens, errors, and the checks that precede each action."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def acted(pool: FakePool) -> list[str]:
     return [words for words in pool.asked if not words.startswith(looks)]
 
 
-def test_status_and_nodes_show_the_pools_word_beside_the_servers(api: Api) -> None:
+def test_status_and_nodes_show_pgpools_view_and_the_servers_state(api: Api) -> None:
     code, shown = api.ask("GET", "/status")
     assert (code, shown["running"], shown["primary"], shown["processes"]) == (200, True, 0, 1)
     code, one = api.ask("GET", "/nodes/1")
@@ -74,7 +74,7 @@ def test_a_promotion_returns_when_one_server_alone_takes_writes(api: Api) -> Non
     assert api.ask("POST", "/nodes/2/promote")[0] == 409
 
 
-def test_a_promotion_that_leaves_two_primaries_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_promotion_that_leaves_two_primaries_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(acts, "MOVE_TIMEOUT_S", 0.3)
     api = Api(FakePool(fences=False))
     code, error = api.ask("POST", "/nodes/1/promote")
@@ -83,7 +83,7 @@ def test_a_promotion_that_leaves_two_primaries_is_no_success(monkeypatch: pytest
     assert api.ask("GET", "/status")[1]["primary"] is None
 
 
-def test_attach_and_detach_act_once_and_refuse_what_would_harm(api: Api) -> None:
+def test_attach_and_detach_are_idempotent_and_refuse_unsafe_changes(api: Api) -> None:
     assert api.ask("POST", "/nodes/1/detach")[1]["changed"] is True
     assert api.ask("POST", "/nodes/1/detach")[1]["changed"] is False
     assert api.ask("POST", "/nodes/1/promote")[0] == 409
@@ -122,7 +122,7 @@ def test_a_lone_balancer_has_no_watchdog_and_is_not_restarted_for_one(api: Api) 
     assert acted(api.pool) == []
 
 
-def test_a_recovery_that_cannot_succeed_detaches_nobody(api: Api) -> None:
+def test_a_recovery_that_cannot_succeed_detaches_no_node(api: Api) -> None:
     assert api.ask("POST", "/nodes/1/recovery")[0] == 409  # no command
     api.pool.settings["recovery_1st_stage_command"] = "script"
     assert api.ask("POST", "/nodes/0/recovery")[0] == 409  # the primary
@@ -131,14 +131,14 @@ def test_a_recovery_that_cannot_succeed_detaches_nobody(api: Api) -> None:
     assert acted(api.pool) == []
 
 
-def test_a_refusal_by_pgpool_is_told_in_its_words(api: Api) -> None:
+def test_a_refusal_by_pgpool_quotes_its_message(api: Api) -> None:
     api.pool.settings["recovery_1st_stage_command"] = "script"
     code, error = api.ask("POST", "/nodes/1/recovery")
     assert code == 502
     assert "recovery refused" in str(error["error"])
 
 
-def test_stop_ends_it_and_everything_after_says_so(api: Api) -> None:
+def test_requests_after_a_stop_return_503(api: Api) -> None:
     assert api.ask("POST", "/control/stop", json={"mode": "immediate"})[0] == 200
     assert acted(api.pool) == ["stop immediate"]
     for method, path in (
@@ -182,7 +182,7 @@ def test_a_bad_request_is_an_error_in_json_and_changes_nothing(
     assert "sesame" not in str(error)
 
 
-def test_a_token_of_another_secret_or_of_yesterday_is_none(api: Api) -> None:
+def test_a_forged_expired_or_unsigned_token_is_rejected(api: Api) -> None:
     for claims, secret in (
         ({"sub": "admin", "exp": 2**31}, "t" * 48),
         ({"sub": "admin", "exp": 1}, LOGIN.secret),
@@ -202,7 +202,7 @@ TOKEN = jwt.encode({"sub": LOGIN.user, "exp": 2**31}, LOGIN.secret, algorithm=AL
 
 @SCHEMA.parametrize()
 @settings(max_examples=6, deadline=None, derandomize=True, database=None)
-def test_it_keeps_to_its_own_description_whatever_is_asked(case: schemathesis.Case[Any]) -> None:
+def test_the_api_conforms_to_its_openapi_schema(case: schemathesis.Case[Any]) -> None:
     # 501 and the like are answers here, and a node that is there may not be fit to be promoted.
     case.call_and_validate(
         headers={"Authorization": f"Bearer {TOKEN}"},

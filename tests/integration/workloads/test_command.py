@@ -1,4 +1,4 @@
-"""Programs as loads: what they are told, what they tell, and how they end."""
+"""Programs as workloads: their environment, the operations that they report, and how they end."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def ended(history: History) -> tuple[Verdict, str]:
     return finding.verdict, finding.summary
 
 
-def test_the_way_to_the_primary_is_in_the_environment_and_no_password() -> None:
+def test_the_environment_has_connection_settings_but_no_password() -> None:
     told = environment(WorkerConfig("load", "", DSN, 1, passfile="/lab/pass file"))
     assert told["PGHOST"] == "10.0.0.1,10.0.0.2"
     assert told["PGPORT"] == "5432,5433"
@@ -54,7 +54,7 @@ def test_the_way_to_the_primary_is_in_the_environment_and_no_password() -> None:
     )
 
 
-def test_lines_that_tell_of_operations_are_recorded(tmp_path: Path) -> None:
+def test_ok_and_error_lines_are_recorded_as_operations(tmp_path: Path) -> None:
     history = ran(
         tmp_path, "print('starting'); print('ok'); print('ok 3 ms'); print('error: gone'); print('okay')"
     )
@@ -63,7 +63,7 @@ def test_lines_that_tell_of_operations_are_recorded(tmp_path: Path) -> None:
     assert "2 successful operations and 1 failure" in summary
 
 
-def test_a_program_that_fails_fails_with_its_last_words(tmp_path: Path) -> None:
+def test_a_failing_program_is_reported_with_its_exit_code_and_error(tmp_path: Path) -> None:
     verdict, summary = ended(ran(tmp_path, "import sys; print('ok'); sys.exit('no such table')"))
     assert verdict is Verdict.FAIL
     assert "exit code 1: no such table" in summary
@@ -76,7 +76,7 @@ def test_a_program_that_is_not_there_fails(tmp_path: Path) -> None:
     assert "/nowhere/load" in summary
 
 
-def test_a_program_that_lives_until_it_is_asked_to_end_passes(tmp_path: Path) -> None:
+def test_a_program_that_runs_until_it_is_stopped_passes(tmp_path: Path) -> None:
     script = "import time\nwhile True: print('ok'); time.sleep(0.05)"
     history = ran(tmp_path, script, stop_after_s=0.7)
     assert ended(history)[0] is Verdict.PASS
@@ -91,12 +91,12 @@ def test_a_program_that_does_not_end_when_asked_is_killed_and_fails(tmp_path: Pa
 
 
 @pytest.mark.parametrize("given", [{}, {"argv": "python x.py"}, {"argv": []}, {"argv": ["x"], "speed": 3}])
-def test_a_command_that_is_none_is_refused(given: dict[str, object]) -> None:
+def test_an_invalid_command_is_rejected(given: dict[str, object]) -> None:
     with pytest.raises(ConfigError, match=r"workload\.command\."):
         with_defaults(WORKLOADS["command"], given)
 
 
-def test_a_second_of_pgbench_with_transactions_is_an_operation_done() -> None:
+def test_a_pgbench_progress_line_succeeds_only_if_it_has_transactions() -> None:
     pgbench = WORKLOADS["pgbench"]
     assert isinstance(pgbench, OwnProgram)
     heard = pgbench.heard
