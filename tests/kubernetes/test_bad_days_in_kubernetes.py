@@ -131,7 +131,7 @@ def test_an_image_without_python_is_named(database: Database) -> None:
     assert not relays(database)
 
 
-def test_a_relay_that_stays_pending_is_given_up(database: Database) -> None:
+def test_a_relay_that_stays_pending_is_reported_and_removed(database: Database) -> None:
     for node in database.cluster.nodes:
         database.api.request("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
     done = outlast("attach", database.url)

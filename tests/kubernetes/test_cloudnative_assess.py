@@ -82,7 +82,7 @@ def test_a_single_instance_is_restarted(cluster):
     assert done.json["tested"][0]["outage_s"] > 1
 
 
-def test_a_misspelt_key_is_refused_in_the_words_of_the_api_server(cluster):
+def test_a_misspelt_key_is_rejected_with_the_api_servers_error(cluster):
     Path("db.yaml").write_text(DEFAULT + "  smartShutdownTimout: 0\n")
     done = outlast(*ON_A_COPY)
     assert done.code == 64
