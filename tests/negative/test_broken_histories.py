@@ -49,7 +49,7 @@ def test_lost_writes_names_a_row_deleted_on_the_server() -> None:
     assert finding.evidence[0].details["at_s"] == 0.701
 
 
-def test_lost_writes_says_that_a_lost_row_lies_beyond_the_branch() -> None:
+def test_lost_writes_reports_that_a_lost_row_lies_after_the_timeline_fork() -> None:
     story = clean()
     story.values = [row.value for row in story.rows if row.outcome is Outcome.OK and row.value != 28]
     finding = LostWrites().check(story.history(), 0)
@@ -65,7 +65,7 @@ def test_lost_writes_names_a_refused_row_that_exists() -> None:
     assert finding.evidence[0].ops == (5,)
 
 
-def test_lost_writes_names_a_row_that_nobody_wrote() -> None:
+def test_lost_writes_names_a_phantom_row() -> None:
     story = clean()
     story.values = [row.value for row in story.rows if row.outcome is Outcome.OK] + [999]
     finding = LostWrites().check(story.history(), 0)
@@ -73,7 +73,7 @@ def test_lost_writes_names_a_row_that_nobody_wrote() -> None:
     assert finding.evidence[0].details == {"value": 999}
 
 
-def test_lost_writes_names_a_row_that_is_there_twice() -> None:
+def test_lost_writes_names_a_duplicate_row() -> None:
     story = clean()
     story.values = [row.value for row in story.rows if row.outcome is Outcome.OK] + [7]
     finding = LostWrites().check(story.history(), 0)

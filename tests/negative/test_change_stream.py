@@ -78,7 +78,7 @@ def test_an_anomaly_is_found_with_its_cause(events: Events, anomaly: str, cause:
         pytest.param(SERIAL, [2, 3], [2, 3], id="lost-by-the-database"),
     ],
 )
-def test_what_is_allowed_passes(writes: str, rows: list[int], table: list[int]) -> None:
+def test_allowed_streams_pass(writes: str, rows: list[int], table: list[int]) -> None:
     assert judge(history([FIRST, *rows, END], writes, table)).verdict is Verdict.PASS
 
 

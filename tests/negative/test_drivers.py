@@ -86,7 +86,7 @@ def test_an_order_that_is_not_stored_exactly_once_fails(tmp_path, more, extra, m
     assert (finding.verdict, finding.summary) == (Verdict.FAIL, f"pgx-hardened ({words})")
 
 
-def test_an_order_of_unknown_outcome_may_be_there_or_not(tmp_path: Path) -> None:
+def test_an_order_with_an_unknown_outcome_may_be_present_or_absent(tmp_path: Path) -> None:
     unknown: list[Attempt] = [(500, 5, Outcome.INFO, "08006"), (501, 6, Outcome.INFO, "08006")]
     assert (
         ExactlyOnce().check(history(tmp_path, GOOD + unknown, extra=[1000, 1001]), 0).verdict is Verdict.PASS
@@ -96,7 +96,7 @@ def test_an_order_of_unknown_outcome_may_be_there_or_not(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     ("setup", "verdict"), [("pgx-documented", Verdict.PASS), ("your-program", Verdict.FAIL)]
 )
-def test_trouble_is_always_named_but_not_always_decisive(
+def test_a_failure_to_reconnect_is_always_named_but_fails_only_the_users_program(
     tmp_path: Path, setup: str, verdict: Verdict
 ) -> None:
     finding = Reconnect(10).check(history(tmp_path, steady(1, 5), setup=setup), 0)
@@ -104,7 +104,7 @@ def test_trouble_is_always_named_but_not_always_decisive(
     assert f"{setup} (never recovered)" in finding.summary
 
 
-def test_a_run_that_ended_too_soon_or_was_not_read_back_is_no_pass(tmp_path: Path) -> None:
+def test_a_run_that_ended_too_soon_or_was_not_read_back_is_unknown(tmp_path: Path) -> None:
     run = history(tmp_path, steady(1, 5))
     assert Reconnect(10).check(replace(run, end_ns=30 * 10**9), 0).verdict is Verdict.UNKNOWN
     assert ExactlyOnce().check(replace(run, final=None), 0).verdict is Verdict.UNKNOWN

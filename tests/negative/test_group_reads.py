@@ -25,7 +25,7 @@ def judge(text: str) -> Finding:
     return GroupReads().check(History(sketch(text)), deadline_ns(10))
 
 
-def test_messages_that_change_hands_are_read_once() -> None:
+def test_messages_are_read_exactly_once_across_a_rebalance() -> None:
     found = judge(
         """
         0 does take [0, 0, 2, [1, 2], 1]
@@ -50,13 +50,13 @@ def test_messages_that_change_hands_are_read_once() -> None:
         ({"two-owners": 1}, "0 does take [0,0,1,[1],1]\n1 does take [0,1,2,[2],1]"),
     ],
 )
-def test_each_broken_promise_has_its_name(anomalies: Mapping[str, int], text: str) -> None:
+def test_each_anomaly_is_named(anomalies: Mapping[str, int], text: str) -> None:
     found = judge(text)
     assert found.verdict is Verdict.FAIL
     assert dict(found.anomalies) == anomalies
 
 
-def test_group_that_read_nothing_proves_nothing() -> None:
+def test_a_group_that_read_nothing_is_invalid() -> None:
     assert judge("0 fails take\n1 does take").verdict is Verdict.INVALID
 
 
@@ -83,9 +83,7 @@ def forget_members(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Rebalance, "_heartbeat", forgetful)
 
 
-def test_group_whose_partitions_change_hands_all_the_time_keeps_its_promises(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_group_that_rebalances_constantly_passes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     forget_members(monkeypatch)
     found = load(tmp_path)
     assert found.verdict is Verdict.PASS, found.summary

@@ -142,7 +142,9 @@ CASES = [("list-append", name, case) for name, case in LISTS.items()] + [
 @pytest.mark.parametrize(
     ("model", "name", "case"), CASES, ids=[f"{model}: {name}" for model, name, _ in CASES]
 )
-def test_a_kind_of_history_is_judged_as_its_authors_judge_it(model: str, name: str, case: Case) -> None:
+def test_each_kind_of_history_gets_the_verdict_that_other_checkers_expect(
+    model: str, name: str, case: Case
+) -> None:
     text, together, allow, forbid, anomalies = case
     for level in allow:
         finding = judge(model, text, level, together=together)

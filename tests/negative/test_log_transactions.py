@@ -46,7 +46,7 @@ def polls(start: int, after: int, *messages: tuple[int, int], event: str = "2 fa
     return op(event, number, (), poll=[0, start, after, messages])
 
 
-def test_transactions_in_doubt_may_be_there_or_not() -> None:
+def test_transactions_in_doubt_may_be_present_or_absent() -> None:
     ops = [
         op("0 does", 1, (0, 1), offsets=[0, 0]),
         op("1 maybe", 2, (0, 1)),
@@ -88,9 +88,7 @@ def test_transactions_in_doubt_may_be_there_or_not() -> None:
         ({"not-copied": 1}, [ONE, polls(0, 1, (0, 1), event="2 does")], [[1]]),
     ],
 )
-def test_each_broken_promise_has_its_name(
-    anomalies: Mapping[str, int], ops: list[str], read: list[list[int]]
-) -> None:
+def test_each_anomaly_is_named(anomalies: Mapping[str, int], ops: list[str], read: list[list[int]]) -> None:
     found = judge(ops, *read)
     assert found.verdict is Verdict.FAIL
     assert dict(found.anomalies) == anomalies

@@ -89,7 +89,7 @@ def test_a_long_serial_history_holds_at_each_level(level: str) -> None:
     assert RwRegister(level).judge(txns, deadline_ns(60)).verdict is Verdict.PASS
 
 
-def test_an_order_that_was_not_found_in_time_is_no_pass() -> None:
+def test_a_timeout_while_ordering_versions_gives_unknown() -> None:
     txns = transactions(serial_history(5_000, lists=False), lists=False)
     finding = RwRegister().judge(txns, deadline_ns(0))
     assert finding.verdict is Verdict.UNKNOWN

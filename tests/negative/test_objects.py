@@ -197,7 +197,7 @@ def test_broken_history_has_exactly_its_anomaly(
 
 
 @pytest.mark.parametrize("checker", [each[0] for each in SOUND], ids=lambda each: each.name)
-def test_history_without_client_ops_is_a_pass_that_says_so(checker: Checker) -> None:
+def test_history_without_client_ops_passes_with_a_note(checker: Checker) -> None:
     finding = checker.check(History(sketch("")), deadline_ns(10))
     assert (finding.verdict, finding.summary) == (Verdict.PASS, "no client operations to check")
 
@@ -216,7 +216,7 @@ def test_history_without_client_ops_is_a_pass_that_says_so(checker: Checker) -> 
         ),
     ],
 )
-def test_history_that_shows_nothing_is_unknown(checker: Checker, text: str, why: str) -> None:
+def test_an_inconclusive_history_is_unknown(checker: Checker, text: str, why: str) -> None:
     finding = checker.check(History(sketch(text)), deadline_ns(10))
     assert finding.verdict is Verdict.UNKNOWN
     assert why in finding.summary

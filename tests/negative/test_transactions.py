@@ -236,7 +236,7 @@ def test_reads_that_no_order_of_two_writes_explains_are_found_at_each_level(
     assert finding.verdict is (Verdict.FAIL if anomaly else Verdict.PASS)
 
 
-def test_a_written_nil_is_no_initial_state() -> None:
+def test_a_written_nil_is_not_the_initial_state() -> None:
     text = '0 does txn [["w","x",1]]\n0 does txn [["w","x",null]]\n1 does txn [["r","x",null]]'
     assert judge("rw-register", sketch(text)).verdict is Verdict.PASS
 
@@ -247,7 +247,7 @@ def test_the_later_append_of_a_transaction_without_the_earlier_is_found() -> Non
 
 
 @pytest.mark.parametrize("key", ["true", "1.0", '"1"'])
-def test_keys_and_elements_of_other_types_are_other_ones(key: str) -> None:
+def test_keys_and_elements_of_different_types_are_distinct(key: str) -> None:
     text = f'0 does txn [["append",1,1],["append",1,{key}]]\n1 does txn [["r",1,[1,{key}]],["r",{key},[]]]'
     assert judge("list-append", sketch(text)).anomalies == {}
 
@@ -357,7 +357,7 @@ def test_pram_lets_each_process_see_an_order_of_its_own(said: tuple[str, str]) -
     assert judge("list-append", sketch(said[0]), "pram").verdict == said[1]
 
 
-def test_an_append_between_a_read_and_the_readers_own_append_is_no_cursor() -> None:
+def test_an_append_between_a_read_and_the_readers_own_append_is_g_cursor() -> None:
     text = (
         '0 invoke txn\n1 does txn [["append","x",1]]\n0 ok txn [["r","x",[]],["append","x",2]]\n'
         '1 does txn [["r","x",[1,2]]]'
@@ -367,7 +367,7 @@ def test_an_append_between_a_read_and_the_readers_own_append_is_no_cursor() -> N
     assert finding.verdict is Verdict.FAIL
 
 
-def test_updates_that_must_each_come_first_are_no_cursors() -> None:
+def test_updates_that_must_each_come_first_violate_cursor_stability() -> None:
     text = TOGETHER + (
         '0 ok txn [["r","x",null],["w","x",1],["w","y",1]]\n1 ok txn [["r","y",null],["w","y",2],["w","x",2]]\n'
         "2 ok txn []\n3 ok txn []"
@@ -377,19 +377,19 @@ def test_updates_that_must_each_come_first_are_no_cursors() -> None:
     assert judge("rw-register", sketch(text), "read-atomic").verdict is Verdict.PASS
 
 
-def test_a_read_that_was_overtaken_within_its_transaction_is_no_cursor() -> None:
+def test_a_stale_second_read_before_a_write_violates_cursor_stability() -> None:
     text = '0 does txn [["w","x",2]]\n0 does txn [["r","x",2],["r","x",null],["w","x",3]]'
     assert judge("rw-register", sketch(text), "cursor-stability").verdict is Verdict.FAIL
     assert judge("rw-register", sketch(text), "read-committed").verdict is Verdict.PASS
 
 
-def test_another_version_read_before_the_write_is_no_cursor_either() -> None:
+def test_reading_two_versions_before_a_write_is_g_cursor() -> None:
     text = '0 does txn [["append","x",1]]\n0 does txn [["r","x",[]],["r","x",[1]],["append","x",2]]'
     assert judge("list-append", sketch(text), "cursor-stability").anomalies["G-cursor"] == 1
     assert judge("list-append", sketch(text), "read-committed").verdict is Verdict.PASS
 
 
-def test_a_write_of_its_own_hides_no_read_of_the_future() -> None:
+def test_an_earlier_own_write_does_not_hide_a_future_read() -> None:
     text = '0 does txn [["w","x",1],["r","x",2],["w","x",2]]'
     assert judge("rw-register", sketch(text), "read-committed").anomalies["future-read"] == 1
 
@@ -407,17 +407,19 @@ def test_sessions_without_times_keep_their_order(level: str) -> None:
 @pytest.mark.parametrize(
     ("nil", "verdict"), [('["w","x",null],["w","x",2]', "fail"), ('["w","x",2],["w","x",null]', "pass")]
 )
-def test_a_read_of_nil_may_have_seen_a_nil_that_was_left_written(nil: str, verdict: str) -> None:
+def test_a_read_of_nil_may_see_a_final_write_of_nil_but_not_an_intermediate_one(
+    nil: str, verdict: str
+) -> None:
     text = f'0 does txn [["w","x",1]]\n0 does txn [{nil}]\n1 does txn [["r","x",null]]'
     assert judge("rw-register", sketch(text)).verdict == verdict
 
 
-def test_reads_that_nobody_acknowledged_prove_nothing() -> None:
+def test_reads_of_an_unacknowledged_transaction_are_ignored() -> None:
     text = '0 invoke txn [["r","x",1],["w","x",2]]\n1 does txn [["w","x",1],["r","x",2]]\n0 info txn'
     assert judge("rw-register", sketch(text), "read-committed").verdict is Verdict.PASS
 
 
-def test_writes_are_in_a_circle_also_with_a_failed_one_between() -> None:
+def test_a_write_cycle_is_found_across_a_failed_write() -> None:
     text = TOGETHER + (
         '0 ok txn [["append","x",1],["append","y",1]]\n1 ok txn [["append","x",2],["append","y",2]]\n'
         '2 fail txn [["append","x",3]]\n3 ok txn [["r","x",[1,3,2]],["r","y",[2,1]]]'
@@ -425,7 +427,7 @@ def test_writes_are_in_a_circle_also_with_a_failed_one_between() -> None:
     assert judge("list-append", sketch(text), "read-uncommitted").verdict is Verdict.FAIL
 
 
-def test_each_process_order_binds_what_one_process_saw_of_an_unknown_append() -> None:
+def test_pram_orders_an_unknown_append_once_another_process_has_read_it() -> None:
     text = (
         '0 does txn [["append","x",1]]\n0 does txn [["r","x",[1]]]\n0 maybe txn [["append","x",2]]\n'
         '1 does txn [["r","x",[2]]]'
