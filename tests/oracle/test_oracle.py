@@ -1,7 +1,7 @@
-"""The checkers say of small random histories what brute force from the definitions says.
+"""The checkers agree with brute force on small random histories.
 
-OUTLAST_ORACLE_HISTORIES: how many of each model, 500 without it; ``make proof`` takes 100,000.
-OUTLAST_ORACLE_SEED: the first history's seed.
+OUTLAST_ORACLE_HISTORIES is the number of histories for each model: 500 by default, 100,000 in ``make proof``.
+OUTLAST_ORACLE_SEED is the seed of the first history.
 """
 
 from __future__ import annotations
