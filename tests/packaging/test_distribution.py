@@ -52,7 +52,7 @@ def metadata(wheel: Path) -> Message:
         return message_from_bytes(files.read(name))
 
 
-def test_the_wheel_holds_the_packages_whole_and_nothing_else(built: Path) -> None:
+def test_the_wheel_holds_exactly_the_packages_and_the_examples(built: Path) -> None:
     (wheel,) = built.glob("*.whl")
     with zipfile.ZipFile(wheel) as files:
         held = {name for name in files.namelist() if ".dist-info/" not in name}
@@ -86,7 +86,7 @@ def test_the_sdist_holds_the_checkout_and_nothing_else(built: Path) -> None:
     assert held - {"PKG-INFO"} == tracked(*SDIST_FOLDERS) | set(SDIST_FILES)
 
 
-def test_pypi_would_take_both(built: Path) -> None:
+def test_the_wheel_and_the_sdist_pass_twine_check(built: Path) -> None:
     command = [sys.executable, "-m", "twine", "check", "--strict", *map(str, built.iterdir())]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stdout + done.stderr

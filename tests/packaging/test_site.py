@@ -19,7 +19,7 @@ def test_every_page_is_in_the_navigation() -> None:
     assert pages <= named
 
 
-def test_the_site_is_made_and_has_every_page() -> None:
+def test_the_site_builds_with_every_page() -> None:
     """Strict: a link that leads nowhere is a warning, and a warning ends it."""
     subprocess.run([sys.executable, "tools/docs_site.py"], cwd=ROOT, check=True, timeout=120)
     zensical = Path(sys.executable).with_name("zensical")
