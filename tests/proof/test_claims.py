@@ -11,7 +11,7 @@ from skips import require
 
 
 @pytest.mark.parametrize("claim", CLAIMS, ids=[claim.words for claim in CLAIMS])
-def test_what_is_said_of_a_command_is_so(claim: Claim) -> None:
+def test_each_documented_claim_holds(claim: Claim) -> None:
     require("root, for a disk of each node's own" if claim.root and os.geteuid() != 0 else None)
     done = outlast(*claim.words.split(), "--json", timeout_s=claim.took_s)
     assert done.code == claim.code, done.out or done.err

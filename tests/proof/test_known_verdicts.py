@@ -23,7 +23,7 @@ KNOWN = [
 
 @pytest.mark.parametrize("user", USERS)
 @pytest.mark.parametrize(("words", "code"), KNOWN, ids=[words for words, _ in KNOWN])
-def test_the_verdict_is_as_known(words: str, code: int, user: str) -> None:
+def test_each_drill_gives_its_known_verdict(words: str, code: int, user: str) -> None:
     done = outlast("drill", *words.split(), "--json", user=user, timeout_s=300)
     assert done.code == code, done.out or done.err
     run = done.json

@@ -58,7 +58,7 @@ def ask(port: int, query: str) -> bool:
 
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
-def test_every_panel_shows_something_on_the_system_it_is_for(board: Dashboard, tmp_path: Path) -> None:
+def test_every_panel_has_data_on_its_system(board: Dashboard, tmp_path: Path) -> None:
     require(missing(*[NEEDS[board.system]] if board.system in NEEDS else []))
     what = lab_file(board.system, tmp_path)
     up = outlast("up", what, "--with", "monitoring", "--name", "panels", "--set", "ports={}", "--json")
@@ -84,7 +84,7 @@ def test_every_panel_shows_something_on_the_system_it_is_for(board: Dashboard, t
 @pytest.mark.parametrize(
     "system", ["patroni-3dcs", "pg_auto_failover", "streaming", "pgpool", "etcd", "raftlog"]
 )
-def test_every_alert_fires_on_its_cause_in_time_and_none_without(system: str) -> None:
+def test_every_alert_fires_in_time_and_only_on_its_cause(system: str) -> None:
     require(missing(*[NEEDS[system]] if system in NEEDS else []))
     done = outlast("drill", "alerts", "--system", system, "--profile", "fast", "--json", timeout_s=600)
     assert done.code == 0, done.out or done.err

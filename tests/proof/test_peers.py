@@ -44,7 +44,7 @@ def verdict_of(txns: list[tuple[int, list[list[Any]]]], level: str) -> str:
     return judge(History(ops), "rw-register", level)[0].verdict
 
 
-def test_porcupine() -> None:
+def test_porcupine_histories_get_the_expected_verdicts() -> None:
     source = checkout("porcupine")
     logs = re.findall(r"checkJepsen\(t, (\d+), (\w+)\)", (source / "porcupine_test.go").read_text())
     assert logs
@@ -55,7 +55,7 @@ def test_porcupine() -> None:
         assert outlast.check(log).verdict == VERDICTS[log.stem.partition("-")[2]], log
 
 
-def test_knossos() -> None:
+def test_knossos_histories_get_the_expected_verdicts() -> None:
     for path in files(checkout("knossos"), "data/*/*/*.edn"):
         checked = outlast.check(path, model=path.parts[-3])
         ops = checked.history.ops
@@ -71,12 +71,12 @@ def test_knossos() -> None:
         ("si-without-g-single", "repeatable-read", "fail"),
     ],
 )
-def test_elle(name: str, level: str, verdict: str) -> None:
+def test_elle_histories_get_the_expected_verdicts(name: str, level: str, verdict: str) -> None:
     path = checkout("elle") / f"histories/{name}.edn"
     assert outlast.check(path, model="list-append", consistency=level).verdict == verdict
 
 
-def test_elle_cli() -> None:
+def test_elle_cli_histories_get_the_expected_exit_codes() -> None:
     source = checkout("elle-cli")
     lines = re.findall(
         r'run_test (\d) "--model (\S+) .*?(histories/[^ "]+)', (source / "test.sh").read_text()
@@ -92,7 +92,7 @@ def test_elle_cli() -> None:
     assert codes == expected
 
 
-def test_awdit() -> None:
+def test_awdit_histories_get_the_expected_verdicts() -> None:
     """A history's folder names the strongest level that it keeps."""
     levels = {
         "none": "",
@@ -120,7 +120,7 @@ def test_awdit() -> None:
         ("yugabyte_tcc", "causal"),
     ],
 )
-def test_isovista_bugs(name: str, level: str) -> None:
+def test_isovista_bug_histories_fail(name: str, level: str) -> None:
     assert (
         outlast.check(checkout("IsoVista") / f"history/bugs/{name}.txt", consistency=level).verdict == "fail"
     )
@@ -134,7 +134,7 @@ def test_isovista_bugs(name: str, level: str) -> None:
         ("IsoVista", "TestSERVerifier", "strong-session-serializable"),
     ],
 )
-def test_histories_in_java_tests(project: str, name: str, level: str) -> None:
+def test_histories_in_java_tests_get_the_expected_verdicts(project: str, name: str, level: str) -> None:
     text = (checkout(project) / f"src/test/java/{name}.java").read_text()
     expected, verdicts = {}, {}
     for test in re.sub(r"//.*|\s", "", text).split("@Testvoid")[1:]:
