@@ -49,7 +49,7 @@ def seen_by_client(staging, commits, failure):
     return max(after - before for before, after in pairwise(kept)), len(during) - len(kept)
 
 
-def test_a_whole_assessment_agrees_with_the_client_and_changes_nothing(staging, record):
+def test_a_complete_assessment_agrees_with_the_client_and_changes_nothing(staging, record):
     staging.attach("faults=all", "other-writers")
     before = staging.configuration()
     with running_workload(staging.cluster, pinned=False) as workload:
