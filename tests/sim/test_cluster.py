@@ -66,14 +66,14 @@ def test_a_seed_replays_step_for_step() -> None:
     assert first.acked != other.acked
 
 
-def test_new_commands_and_refusals_of_old_nodes_do_happen() -> None:
+def test_the_simulation_exercises_new_commands_and_refusals_of_old_nodes() -> None:
     simulation = Simulation(6, profile=UPGRADES)
     simulation.run(5)
     assert simulation.counts["new_commands"] > 0
     assert simulation.counts["refused_as_too_old"] > 0
 
 
-def test_reads_and_snapshots_do_happen() -> None:
+def test_the_simulation_exercises_reads_snapshots_and_membership_changes() -> None:
     simulation = Simulation(4, voters=5)
     simulation.run(12)
     assert simulation.counts["reads"] > 50
