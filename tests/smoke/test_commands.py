@@ -1,4 +1,4 @@
-"""The program from outside: what a person types, what it prints, how it exits."""
+"""The command line in a subprocess: its commands, output and exit codes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def any_user(usual: str) -> pytest.MarkDecorator:
 
 
 @any_user(USERS[-1])
-def test_a_cluster_comes_up_answers_and_goes_without_a_trace(user: str) -> None:
+def test_a_cluster_starts_serves_queries_and_leaves_no_residue(user: str) -> None:
     up = outlast("up", "patroni", "--profile", "fast", "--json", user=user)
     assert up.code == 0, up.err
     assert up.json["system"] == "patroni"
