@@ -91,5 +91,5 @@ def test_the_front_ends_compare_no_name():
         "DEFAULT = 'soak-writer'",
     ],
 )
-def test_a_name_is_noticed(source):
+def test_a_system_or_workload_name_in_the_core_is_detected(source):
     assert names_in_core(source)

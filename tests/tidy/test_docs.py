@@ -29,7 +29,7 @@ def commands(page: str) -> list[list[str]]:
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_every_command_of_a_page_can_be_given(page: str) -> None:
+def test_every_command_on_a_page_parses(page: str) -> None:
     lines = commands(page)
     assert lines
     for arguments in lines:
@@ -73,7 +73,7 @@ def test_every_weakness_in_the_suite_has_a_row_in_the_track_record() -> None:
     assert found <= {command.split()[-1] for command in track_record()}
 
 
-def test_a_command_that_there_is_not_is_seen() -> None:
+def test_an_invalid_command_is_detected() -> None:
     with pytest.raises(click.UsageError):
         check_command(["up", "--with", "nothing"])
     with pytest.raises(AssertionError):

@@ -1,4 +1,4 @@
-"""What a person may copy works here: CI files are YAML, and their commands and options are ours."""
+"""The examples that users copy are valid: CI files are YAML, and their commands and options exist."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def check(line: str) -> None:
 
 
 @pytest.mark.parametrize("path", CI, ids=lambda path: path.name)
-def test_ci_examples_are_yaml_and_run_commands_that_there_are(path: Path) -> None:
+def test_ci_examples_are_yaml_with_valid_commands(path: Path) -> None:
     lines = scripts(YAML(typ="safe").load(path.read_text()))
     ran = [line for line in lines if line.startswith(("outlast ", "python -m pytest"))]
     assert any(line.startswith("outlast suite") for line in ran)
@@ -75,7 +75,7 @@ def test_ci_examples_are_yaml_and_run_commands_that_there_are(path: Path) -> Non
         "outlast down --al",
     ],
 )
-def test_a_line_that_is_wrong_is_seen(line: str) -> None:
+def test_an_invalid_command_line_is_detected(line: str) -> None:
     with pytest.raises((AssertionError, click.UsageError)):
         check(line)
 
@@ -93,7 +93,7 @@ def test_the_page_on_pytest_names_every_setting_and_its_commands_parse() -> None
         check(line)
 
 
-def test_the_python_of_the_page_compiles_and_its_names_are_offered() -> None:
+def test_the_pages_python_compiles_and_uses_only_existing_attributes() -> None:
     import outlast.api
 
     blocks = re.findall(r"```python[^\n]*\n(.*?)```", PAGE.read_text(), re.S)

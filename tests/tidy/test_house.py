@@ -1,4 +1,4 @@
-"""The house is in order: what is shipped loads, what is documented exists, what exists is documented."""
+"""The repository is consistent: shipped files load, and the documentation matches the code."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_every_example_can_be_run() -> None:
     assert make_checkers(Terms(drill, 30.0, len(plan_drill(drill, None).plan), {}))
 
 
-def test_every_fault_says_what_it_does_and_each_parameter_too() -> None:
+def test_every_fault_and_parameter_has_a_description() -> None:
     for fault in faults():
         assert fault.about, fault.name
         assert all(param.about for param in fault.params), fault.name
@@ -49,7 +49,7 @@ def test_documents_name_only_commands_that_exist() -> None:
             assert found[1] in COMMANDS, f"{path.name}: outlast {found[1]}"
 
 
-def test_links_between_documents_lead_somewhere() -> None:
+def test_links_between_documents_resolve() -> None:
     for path in DOCS:
         for target in re.findall(r"\]\((?!https?:)([^)#]+)", path.read_text()):
             assert (path.parent / target).exists(), f"{path.name}: {target}"
@@ -62,7 +62,7 @@ def test_every_file_that_the_architecture_names_exists() -> None:
         assert (ROOT / name).exists() or (ROOT / "src/outlast" / name).exists(), name
 
 
-def test_nothing_in_the_tree_names_a_machine_of_ours() -> None:
+def test_no_tracked_file_names_a_developers_local_path() -> None:
     tracked = subprocess.run(
         ["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=False
     ).stdout.split()

@@ -1,4 +1,4 @@
-"""What a machine can hold of the house's order: one claim a test, over every module of ``src``."""
+"""Structural rules for every module in ``src``, one rule for each test."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def imports(module: Module, names: set[str]) -> set[str]:
 
 
 @pytest.mark.parametrize("package", PACKAGES)
-def test_a_class_name_stands_for_one_class(package: str, modules: list[Module]) -> None:
+def test_class_names_are_unique_within_a_package(package: str, modules: list[Module]) -> None:
     places = defaultdict(list)
     for module in modules:
         if module.name.split(".")[0] == package:
@@ -95,7 +95,7 @@ def test_a_class_name_stands_for_one_class(package: str, modules: list[Module]) 
     assert {name: where for name, where in places.items() if len(where) > 1} == {}
 
 
-def test_no_modules_import_each_other_in_a_circle(modules: list[Module]) -> None:
+def test_there_are_no_import_cycles(modules: list[Module]) -> None:
     names = {module.name for module in modules}
     try:
         TopologicalSorter({module.name: imports(module, names) for module in modules}).prepare()
@@ -119,7 +119,7 @@ def test_no_module_imports_a_private_name_from_another(modules: list[Module]) ->
     assert found == []
 
 
-def test_a_function_can_be_seen_at_once(modules: list[Module]) -> None:
+def test_no_function_exceeds_the_length_limit(modules: list[Module]) -> None:
     lengths = {
         f"{module.name}.{node.name}": (node.end_lineno or node.lineno) - node.lineno + 1
         for module in modules

@@ -1,4 +1,4 @@
-"""The tests keep their own rules: no sleeps, no skips by the way, no test that fails now and then unaccounted for."""
+"""Rules for the tests themselves: no sleeps, no ad hoc skips, and no unrecorded flaky tests."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def called(tree: ast.AST) -> Iterator[tuple[str, int]]:
             yield node.func.id, node.lineno
 
 
-def test_no_test_sleeps_or_skips_but_through_its_helper() -> None:
+def test_tests_sleep_and_skip_only_through_the_helpers() -> None:
     found = [
         f"{path.relative_to(TESTS)}:{line}: {name}"
         for path in FILES
@@ -70,7 +70,7 @@ def test_the_real_clusters_share_no_code_with_outlast() -> None:
     assert [path.name for path in (TESTS / "real").rglob("*.py") if importing.search(path.read_text())] == []
 
 
-def test_what_is_known_to_fail_rarely_exists_and_was_counted() -> None:
+def test_every_listed_flaky_test_exists_and_has_failure_counts() -> None:
     for flake in tomllib.loads((TESTS / "flakes.toml").read_text()).get("flake", []):
         path, name = flake["test"].split("::")
         tree = ast.parse((TESTS.parent / path).read_text())
@@ -82,7 +82,7 @@ def test_what_is_known_to_fail_rarely_exists_and_was_counted() -> None:
         assert flake["known"]
 
 
-def test_the_sum_of_a_run_names_its_longest_tests_and_why_others_skipped(tmp_path: Path) -> None:
+def test_the_summary_names_the_longest_tests_and_the_reasons_for_skips(tmp_path: Path) -> None:
     log = tmp_path / "tests.jsonl"
     log.write_text(
         '{"took_s": {"a": 1.0, "b": 9.5}, "skipped": {"c": "no npm"}}\n{"took_s": {"d": 0.1}, "skipped": {}}\n'
@@ -112,7 +112,7 @@ def test_uses_it(number, costly):
 """
 
 
-def test_what_tests_share_is_made_once_however_many_workers_there_are(tmp_path: Path) -> None:
+def test_shared_fixtures_are_created_once_for_any_number_of_workers(tmp_path: Path) -> None:
     shutil.copytree(TESTS / "support", tmp_path / "tests" / "support")
     shutil.copy(TESTS / "conftest.py", tmp_path / "tests")
     for name in ("test_first.py", "test_second.py"):
@@ -129,7 +129,7 @@ def test_what_tests_share_is_made_once_however_many_workers_there_are(tmp_path: 
     assert (tmp_path / "brought-up").read_text().splitlines() == ["once", "once"]
 
 
-def test_a_lab_on_which_a_test_failed_is_not_the_next_ones() -> None:
+def test_a_lab_is_not_reused_after_a_test_fails_on_it() -> None:
     history: list[str] = []
 
     @contextmanager

@@ -9,7 +9,7 @@ KEPT = {"name": "lost_writes", "verdict": "pass", "summary": "all are there"}
 
 
 @pytest.mark.parametrize("name", ["as_planned", "outage", "catch_up_s"])
-def test_a_time_that_a_busy_machine_spoilt_is_left_out_unless_it_is_all_there_is(name: str) -> None:
+def test_a_timing_check_invalidated_by_overload_is_ignored_unless_it_is_the_only_one(name: str) -> None:
     spoilt = {"name": name, "verdict": "invalid", "summary": "", "obstacle": "overload"}
     assert_sound([KEPT, spoilt])
     with pytest.raises(AssertionError, match="nothing was judged"):
@@ -25,6 +25,6 @@ def test_a_time_that_a_busy_machine_spoilt_is_left_out_unless_it_is_all_there_is
         ("experiment", "invalid", "overload"),
     ],
 )
-def test_anything_else_fails(name: str, verdict: str, obstacle: str | None) -> None:
+def test_any_other_finding_that_did_not_pass_fails(name: str, verdict: str, obstacle: str | None) -> None:
     with pytest.raises(AssertionError, match=name):
         assert_sound([KEPT, {"name": name, "verdict": verdict, "summary": "", "obstacle": obstacle}])
