@@ -1,4 +1,4 @@
-"""``outlast check`` on anyone's history: verdicts, exit codes, and what it says of a file that makes no sense."""
+"""``outlast check`` on external histories: verdicts, exit codes, and errors for invalid files."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_a_verdict_is_printed_and_is_the_exit_code(
         (SOUND, ["--model", "register", "--format", "nope"], "unknown format nope"),
     ],
 )
-def test_what_makes_no_sense_is_one_line_and_exit_64(
+def test_invalid_input_prints_an_error_and_exits_64(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, words: list[str], said: str
 ) -> None:
     assert check(tmp_path / "h.edn", text, *words) == 64
@@ -56,12 +56,12 @@ def test_what_makes_no_sense_is_one_line_and_exit_64(
     assert "Traceback" not in captured.err
 
 
-def test_a_file_that_is_not_there_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_missing_file_is_named_in_the_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", str(tmp_path / "no.edn"), "--format", "jepsen-edn", "--model", "register"]) == 64
     assert "no.edn: cannot read the file: No such file" in capsys.readouterr().err
 
 
-def test_a_format_is_guessed_and_said(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_format_is_detected_and_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "history"
     path.write_text("r(1,0,1,1)\nw(1,1,1,1)\nr(1,0,2,2)\nw(1,2,2,2)\n")
     assert run(["check", str(path)]) == 1
@@ -76,7 +76,9 @@ def test_a_format_is_guessed_and_said(tmp_path: Path, capsys: pytest.CaptureFixt
     assert "history: cannot detect the history format" in capsys.readouterr().err
 
 
-def test_elle_cli_is_answered_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_elle_cli_mode_matches_its_output_and_exit_codes(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     good, bad = tmp_path / "good.edn", tmp_path / "bad.edn"
     good.write_text(SOUND)
     bad.write_text(STALE)
@@ -88,7 +90,7 @@ def test_elle_cli_is_answered_for(tmp_path: Path, capsys: pytest.CaptureFixture[
     assert run(["check", "-m", "cas-register", str(good), str(bad)]) == 64
 
 
-def test_a_set_is_asked_by_elle_cli_only_for_what_is_lost(
+def test_elle_cli_mode_allows_stale_reads_of_a_set(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "stale.json"
@@ -103,7 +105,7 @@ def test_a_set_is_asked_by_elle_cli_only_for_what_is_lost(
     assert f"{path}\ttrue\n" in capsys.readouterr().out
 
 
-def test_what_was_found_is_a_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_findings_can_be_written_as_an_html_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     page = tmp_path / "pages/found.html"
     assert check(tmp_path / "h.edn", STALE, "--model", "register", "--html", str(page)) == 1
     text = page.read_text()

@@ -1,4 +1,4 @@
-"""One factor under every bound of a wait."""
+"""One factor scales every timeout."""
 
 from __future__ import annotations
 
@@ -32,7 +32,9 @@ def test_the_variable_sets_the_factor_within_its_range(
 
 
 @pytest.mark.parametrize("given", ["", "fast", "nan"])
-def test_a_factor_that_is_no_number_is_measured(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_invalid_factor_falls_back_to_the_measured_one(
+    given: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv(timeout_scaling.VARIABLE, given)
     assert 1 <= timeout_scaling.factor() <= timeout_scaling.FACTOR_MAX
 
@@ -41,7 +43,7 @@ def test_a_factor_that_is_no_number_is_measured(given: str, monkeypatch: pytest.
     ("busy", "slow", "factor"),
     [(0.0, 1.0, 1.0), (0.1, 1.0, 1.0), (1.0, 1.0, 2.0), (1.0, 3.0, 6.0), (9.0, 3.0, 8.0)],
 )
-def test_a_machine_that_is_busy_or_slow_is_waited_for_longer(
+def test_a_busy_or_slow_machine_gets_a_larger_factor(
     busy: float, slow: float, factor: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv(timeout_scaling.VARIABLE, raising=False)
@@ -57,7 +59,7 @@ def test_the_factor_is_measured_once(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [timeout_scaling.factor(), timeout_scaling.factor()] == [3.0, 3.0]
 
 
-def test_a_wait_is_as_much_longer_and_its_error_says_how_long_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wait_is_scaled_and_its_error_reports_the_scaled_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(timeout_scaling.VARIABLE, "4")
 
     async def never() -> str:
@@ -69,7 +71,7 @@ def test_a_wait_is_as_much_longer_and_its_error_says_how_long_it_was(monkeypatch
     assert seconds_between(start, now_ns()) >= 0.4
 
 
-def test_a_limit_of_the_user_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_users_limit_is_not_scaled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(timeout_scaling.VARIABLE, "3.7")
 
     async def never() -> str:

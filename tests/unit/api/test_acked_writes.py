@@ -1,4 +1,4 @@
-"""What the API says without a cluster: connection strings, lost values, settings that make no sense."""
+"""The API without a cluster: connection strings, lost values and invalid settings."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ def test_a_connection_string_names_all_nodes_and_no_password() -> None:
     assert conninfo_to_dict(THREE.dsn("standby", connect_timeout=9))["connect_timeout"] == "9"
 
 
-def test_a_url_is_what_sqlalchemy_reads() -> None:
+def test_sqlalchemy_parses_the_url() -> None:
     url = sqlalchemy.make_url(THREE.url("primary"))
     assert (url.username, url.database, url.password) == ("appuser", "appdb", None)
     assert url.query["host"] == ("127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003")
     assert url.query["passfile"] == "/state/my labs/pgpass"
 
 
-def test_a_role_that_there_is_not_is_told_with_those_there_are() -> None:
+def test_an_unknown_role_is_rejected() -> None:
     with pytest.raises(ConfigError, match="neither a role nor a node"):
         THREE.dsn("leader")
 
@@ -65,11 +65,11 @@ def test_lost_and_doubled_values_are_named(
     assert describe_missing(acknowledged, held, exactly_once=once) == said
 
 
-def test_many_lost_values_are_counted_and_the_first_named() -> None:
+def test_a_long_list_of_lost_values_is_truncated_with_a_count() -> None:
     assert describe_missing(range(100), [], exactly_once=False).endswith("8, 9 and 90 more")
 
 
-def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
+def test_table_names_are_quoted_and_either_a_table_or_a_query_is_required() -> None:
     text = values_query(None, 'shop.order"s', "id").as_string(None)
     assert text == 'SELECT "id" FROM "shop"."order""s"'
     for wrong in ((None, None, None), ("SELECT 1", "t", None), (None, None, "id")):
@@ -90,7 +90,7 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
         ({"dsn": "host=a,b port=1,2,3"}, "got 3 port values for 2 hosts"),
     ],
 )
-def test_settings_that_make_no_sense_are_refused_before_anything_is_made(
+def test_invalid_settings_are_rejected_without_leaking_a_password(
     settings: dict[str, Any], said: str
 ) -> None:
     with pytest.raises(OutlastError, match=said) as raised:

@@ -1,4 +1,4 @@
-"""A cluster that is not ours, asked by a user to whom not everything is shown."""
+"""An external cluster, seen by a user who lacks the privileges to read all of its state."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def look(*nodes: NodeView, missing: str) -> ForeignCluster:
     return ForeignCluster((), not missing, missing, "a:1", nodes, {}, (), {}, None, loss, (), ())
 
 
-def test_a_standby_that_is_not_shown_to_the_user_is_not_waited_for() -> None:
+def test_a_standby_hidden_from_the_user_does_not_block_readiness() -> None:
     view = as_view(look(PRIMARY, STANDBY, UNTOLD, missing=f"walreceiver is {HIDDEN}"))
     assert (view.ready, view.missing, [node.name for node in view.nodes]) == (True, "", ["a:1", "b:1"])
 
@@ -29,7 +29,7 @@ def test_a_standby_whose_state_is_unknown_is_not_healthy() -> None:
     assert (view.ready, [node.healthy for node in view.nodes]) == (False, [True, False])
 
 
-def test_what_is_shown_and_not_well_is_missing_all_the_same() -> None:
+def test_visible_problems_are_reported_despite_a_hidden_standby() -> None:
     down = replace(STANDBY, state="unreachable", healthy=False)
     second = replace(STANDBY, role=Role.PRIMARY, state="running")
     assert (

@@ -33,7 +33,7 @@ def interrupt_when(ready: threading.Event) -> None:
     threading.Thread(target=wait, daemon=True).start()
 
 
-def test_it_returns_what_work_returns_and_raises_what_it_raises(runner: LoopThread) -> None:
+def test_results_and_exceptions_reach_the_caller(runner: LoopThread) -> None:
     async def works() -> int:
         await asyncio.to_thread(int)
         return 7
@@ -46,7 +46,7 @@ def test_it_returns_what_work_returns_and_raises_what_it_raises(runner: LoopThre
         runner.run(fails())
 
 
-def test_ctrl_c_cancels_the_work_and_comes_back_once_that_has_cleaned_up(runner: LoopThread) -> None:
+def test_ctrl_c_cancels_the_work_and_waits_for_its_cleanup(runner: LoopThread) -> None:
     ready, cleaned = threading.Event(), threading.Event()
 
     async def long() -> None:
@@ -65,7 +65,7 @@ def test_ctrl_c_cancels_the_work_and_comes_back_once_that_has_cleaned_up(runner:
     assert time.monotonic() - start < 30
 
 
-def test_work_that_must_end_is_let_end_by_ctrl_c(runner: LoopThread) -> None:
+def test_ctrl_c_waits_for_work_that_must_finish(runner: LoopThread) -> None:
     ready, ended = threading.Event(), threading.Event()
 
     async def takes_down() -> None:
@@ -79,7 +79,7 @@ def test_work_that_must_end_is_let_end_by_ctrl_c(runner: LoopThread) -> None:
     assert ended.is_set()
 
 
-def test_it_can_be_used_by_a_caller_that_has_a_loop_of_its_own(runner: LoopThread) -> None:
+def test_the_runner_works_while_the_caller_has_its_own_event_loop(runner: LoopThread) -> None:
     async def inner() -> str:
         return "inside"
 
@@ -89,7 +89,7 @@ def test_it_can_be_used_by_a_caller_that_has_a_loop_of_its_own(runner: LoopThrea
     assert asyncio.run(outer()) == "inside"
 
 
-def test_waiting_for_itself_is_refused_instead_of_hanging(runner: LoopThread) -> None:
+def test_a_call_from_the_loops_own_thread_raises_instead_of_deadlocking(runner: LoopThread) -> None:
     async def inner() -> None:
         return None
 

@@ -33,7 +33,7 @@ def test_the_same_seed_gives_the_same_plan_and_another_seed_another(name: str, s
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_a_minute_holds_at_least_three_faults_and_leaves_time_to_get_over_them(seed: int) -> None:
+def test_a_one_minute_plan_has_at_least_three_faults_and_time_to_recover(seed: int) -> None:
     drill = chaos_drill("all", 60, seed, CLUSTER)
     check_targets(drill, CLUSTER)
     steps = make_plan(drill)
@@ -55,14 +55,14 @@ def test_a_scenario_draws_only_from_its_own_faults() -> None:
         assert {step.fault for step in make_plan(chaos_drill(name, 600, 3, CLUSTER))} <= allowed
 
 
-def test_nodes_are_drawn_from_the_cluster_file_and_all_of_them_come_up() -> None:
+def test_random_node_faults_reach_every_node_of_the_cluster() -> None:
     nodes = {node.name for node in CLUSTER.nodes}
     drawn = {step.on for step in make_plan(chaos_drill("random-node", 600, 3, CLUSTER))}
     assert drawn == nodes
     assert RANDOM_NODE not in drawn
 
 
-def test_an_unknown_scenario_names_those_there_are() -> None:
+def test_an_unknown_scenario_is_rejected() -> None:
     with pytest.raises(ConfigError, match="unknown scenario earthquake"):
         chaos_drill("earthquake", 60, 1, CLUSTER)
 
@@ -81,7 +81,7 @@ DOWN = ("process_kill", "process_stop", "process_pause", "host_power_off", "host
 
 
 @pytest.mark.parametrize("scenario", ["members", "all"])
-def test_what_the_first_fault_took_down_is_no_named_target_of_the_second(scenario: str) -> None:
+def test_an_overlapping_fault_never_names_a_node_that_may_already_be_down(scenario: str) -> None:
     cluster = members("raftlog") if scenario == "members" else CLUSTER
     names = {node.name for node in cluster.nodes}
     pairs = 0
@@ -105,7 +105,7 @@ def test_members_of_the_dcs_that_are_down_are_not_struck_again() -> None:
 
 
 @pytest.mark.parametrize("system", ["raftlog", "etcd"])
-def test_a_system_without_servers_gets_a_log_and_faults_that_it_can_suffer(system: str) -> None:
+def test_a_system_without_postgresql_gets_the_log_workload_and_only_applicable_faults(system: str) -> None:
     for name in (
         "all",
         "random-node",
@@ -124,12 +124,12 @@ def test_a_system_without_servers_gets_a_log_and_faults_that_it_can_suffer(syste
         )
 
 
-def test_a_scenario_of_whose_faults_a_system_can_suffer_none_is_refused() -> None:
+def test_a_scenario_with_no_applicable_fault_is_rejected() -> None:
     with pytest.raises(UnavailableError, match="none of this scenario's faults apply to this raftlog"):
         chaos_drill("etcd-failure", 60, 1, members("raftlog"))
 
 
-def test_postgresql_is_loaded_with_sql() -> None:
+def test_postgresql_gets_the_append_workload() -> None:
     assert list(chaos_drill("all", 60, 1, CLUSTER).workload) == ["append"]
 
 
@@ -137,7 +137,7 @@ LOSES_THE_PRIMARY = {"host_power_off", "host_frozen"}
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_primary_failure_always_has_one_after_which_somebody_else_must_lead(seed: int) -> None:
+def test_primary_failure_always_starts_with_a_fault_that_forces_a_failover(seed: int) -> None:
     """Seed 7 once froze a host for 4 s and ended a backend, and passed though nobody had failed over."""
     drill = chaos_drill("primary-failure", 60, seed, CLUSTER)
     first = make_plan(drill)[0]
@@ -146,7 +146,7 @@ def test_primary_failure_always_has_one_after_which_somebody_else_must_lead(seed
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_the_first_fault_of_a_scenario_is_what_it_is_named_for(seed: int) -> None:
+def test_the_first_fault_matches_the_scenarios_name(seed: int) -> None:
     store = make_plan(chaos_drill("etcd-failure", 60, seed, CLUSTER))[0]
     assert store.fault in ("dcs_kill", "dcs_pause"), "a member that is only slow has not failed"
     node = make_plan(chaos_drill("random-node", 60, seed, CLUSTER))[0]
@@ -161,7 +161,7 @@ def test_sustained_load_has_failures_and_judges_throughput_and_success() -> None
     assert drill.checks["success"] == 0.99
 
 
-def test_run_is_the_random_sequence_of_all_faults() -> None:
+def test_the_run_scenario_is_an_alias_for_all() -> None:
     assert chaos_drill("run", 300, 7, CLUSTER) == chaos_drill("all", 300, 7, CLUSTER)
 
 

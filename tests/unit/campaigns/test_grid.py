@@ -34,6 +34,6 @@ def test_no_cell_is_drawn_twice(draw: int, cells: int) -> None:
 @pytest.mark.parametrize(
     ("sets", "words"), [(MILLIONS, "too many combinations: 2000000"), (["nodes=5..3"], "empty")]
 )
-def test_too_many_cells_and_none_are_refused(sets: list[str], words: str) -> None:
+def test_an_oversized_or_empty_grid_is_rejected(sets: list[str], words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         grid(sets)

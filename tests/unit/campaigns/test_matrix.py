@@ -38,7 +38,7 @@ def test_a_cell_has_the_median_the_spread_and_the_worst() -> None:
     assert figures.rejoin_s.values == (1.0, 1.0)
 
 
-def test_one_run_over_the_model_is_told() -> None:
+def test_one_outage_longer_than_predicted_flags_the_cell() -> None:
     figures = summarise([run(4.0), run(10.5)])
     assert figures.within_model is False
     assert cell_columns(cell(figures))[-1] == "longer than predicted"
@@ -51,7 +51,7 @@ def test_a_cell_that_never_ran_has_no_figures_and_says_why() -> None:
     assert figure_range([]) is None
 
 
-def test_a_stored_matrix_is_read_again_and_anything_else_refused(tmp_path: Path) -> None:
+def test_a_stored_matrix_round_trips_and_other_documents_are_rejected(tmp_path: Path) -> None:
     report = matrix(cell(summarise([run(4.0)])), cell(summarise([]), "skipped", "no pgpool"))
     save_matrix(tmp_path, report.to_document())
     assert MatrixReport.from_document(load_matrix(tmp_path)) == report
@@ -65,7 +65,7 @@ def test_a_stored_matrix_is_read_again_and_anything_else_refused(tmp_path: Path)
     ("runs", "said"),
     [(1, "1 run"), (5, "5 runs: 1.00–5.00"), (6, "95% CI: 1.00–6.00"), (100, "95% CI: 40.00–61.00")],
 )
-def test_a_median_comes_with_how_well_it_is_known(runs: int, said: str) -> None:
+def test_a_median_is_shown_with_its_range_or_confidence_interval(runs: int, said: str) -> None:
     assert said in cell_columns(cell(summarise([run(float(seconds)) for seconds in range(1, runs + 1)])))
 
 

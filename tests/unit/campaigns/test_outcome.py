@@ -1,4 +1,4 @@
-"""What a run's process printed and stored becomes a row, or a reason to begin it again."""
+"""A run's output and store become a campaign row, or a reason to retry the run."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_an_error_before_any_fault_proves_nothing(tmp_path: Path) -> None:
     assert row("", 0, 7, 3, RunEnd(1, json.loads(ERROR))).verdict == "invalid"
 
 
-def test_a_killed_run_says_by_what() -> None:
+def test_a_crashed_run_reports_its_signal_or_traceback() -> None:
     assert _document(b"", Path()) is None
     assert "SIGKILL" in RunEnd(-9, _crash(-9, b"")).disturbed
     assert "Traceback" in RunEnd(70, _crash(70, b"Traceback")).disturbed

@@ -86,7 +86,7 @@ def test_a_long_title_loses_its_times_and_then_whole_steps() -> None:
     assert scenario_sentence(SPACE, steps, 60) == "Standby pg-node-2 loses power, then 1 more step follows"
 
 
-def test_every_simulated_fault_has_its_own_words_on_every_target() -> None:
+def test_scenario_sentences_contain_no_raw_fault_or_target_names() -> None:
     with simulation(load_cluster("patroni-3dcs", ["ports={}"])) as (_simulator, space):
         steps = [step for choice in space.choices for step in choice]
     sentences = {scenario_sentence(space, (step,), 200) for step in steps}

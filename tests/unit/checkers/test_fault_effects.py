@@ -1,4 +1,4 @@
-"""An experiment in which a fault did nothing, or stays, is no pass."""
+"""A run does not pass if a fault had no effect or was not healed."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ def verdict(*faults: FaultRecord, planned: int | None = None) -> Verdict:
     return checker.check(replace(History(ops([])), faults=faults), 0).verdict
 
 
-def test_faults_that_bit_and_were_healed_pass() -> None:
+def test_faults_that_took_effect_and_were_healed_pass() -> None:
     assert verdict(BIT, BIT) is Verdict.PASS
     assert verdict() is Verdict.PASS
 
 
-def test_a_fault_that_did_not_bite_makes_the_run_invalid() -> None:
+def test_a_fault_that_did_not_take_effect_makes_the_run_invalid() -> None:
     assert verdict(BIT, replace(BIT, effective=False)) is Verdict.INVALID
 
 
@@ -31,9 +31,9 @@ def test_a_planned_fault_that_never_came_makes_the_run_invalid() -> None:
     assert verdict(BIT, planned=2) is Verdict.INVALID
 
 
-def test_a_fault_that_we_could_not_heal_is_no_failure_of_the_cluster() -> None:
+def test_an_unhealed_fault_makes_the_run_invalid() -> None:
     assert verdict(BIT, replace(BIT, healed_ns=None)) is Verdict.INVALID
 
 
-def test_a_fault_whose_effect_nobody_saw_is_unknown() -> None:
+def test_a_fault_with_an_unverified_effect_gives_unknown() -> None:
     assert verdict(BIT, replace(BIT, effective=None)) is Verdict.UNKNOWN

@@ -144,7 +144,7 @@ def test_keys_and_processes_that_look_alike_have_different_names() -> None:
     assert [ops.key_name(key) for key in ops.key.tolist()] == ["4", '"4"']
 
 
-def test_a_map_is_written_as_in_edn_whether_frozen_or_not() -> None:
+def test_a_map_is_printed_as_edn_whether_frozen_or_not() -> None:
     value = {":b": [1, "1", None], "2": True, '"2"': 0.5}
     assert written(value) == written(freeze(value)) == '{"2" 0.5, 2 true, :b [1 "1" nil]}'
 

@@ -1,4 +1,4 @@
-"""What members would gain in a day: a leak fails, a level passes, and a run that cannot tell says so."""
+"""Resource growth, extrapolated to a day: a leak fails, flat usage passes, and an unclear run is unknown."""
 
 from __future__ import annotations
 
@@ -47,13 +47,13 @@ def test_neither_warming_up_nor_one_spike_is_growth() -> None:
     assert (found.verdict, found.value) == (Verdict.PASS, 0)
 
 
-def test_clients_that_come_in_ever_larger_bursts_and_leave_are_no_leak_of_descriptors() -> None:
+def test_growing_bursts_of_clients_are_not_a_descriptor_leak() -> None:
     bursts = sampled("n1", lambda second: 40 + (second / 10 if second % 60 < 10 else 0))
     assert judge(bursts, resource="descriptors").verdict is Verdict.PASS
     assert judge(bursts, resource="memory").verdict is Verdict.FAIL
 
 
-def test_an_interval_that_holds_the_limit_decides_nothing() -> None:
+def test_a_confidence_interval_that_contains_the_limit_gives_unknown() -> None:
     levels = np.random.default_rng(1).normal(100, 10, 25)
     found = judge(sampled("n1", lambda second: float(levels[second // 100])))
     assert found.verdict is Verdict.UNKNOWN
@@ -80,13 +80,13 @@ def test_a_member_that_was_never_sampled_does_not_pass() -> None:
     assert (found.verdict, found.summary[:2]) == (Verdict.UNKNOWN, "n2")
 
 
-def test_our_own_growth_is_told_and_is_not_the_members_fault() -> None:
+def test_outlasts_own_growth_is_reported_but_does_not_fail_the_check() -> None:
     found = judge(sampled("n1", sawtooth), sampled(TOOL, lambda second: second / 60))
     assert found.verdict is Verdict.PASS
     assert found.evidence[-1].details["per_day"] == pytest.approx(1440)
 
 
-def test_without_samples_or_without_load_nothing_is_proven() -> None:
+def test_growth_is_unknown_without_samples_and_invalid_without_a_workload() -> None:
     assert judge().verdict is Verdict.UNKNOWN
     idle = History(Story(refused(0, 1)).history().ops, resources=tuple(sampled("n1", sawtooth)))
     assert Growth("memory", 256).check(idle, 0).verdict is Verdict.INVALID

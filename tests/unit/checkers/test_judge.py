@@ -1,4 +1,4 @@
-"""The front door judges every model, names what it does not know, and never crashes on a strange history."""
+"""``judge`` handles every model, rejects unknown names, and never crashes on an odd history."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.history.history import JSON, History
 from outlast.history.sketch import sketch
 
 
-def test_models_and_levels_are_those_of_the_command_line() -> None:
+def test_the_expected_models_and_consistency_levels_are_available() -> None:
     linear = {"register", "cas-register", "multi-register", "kv", "mutex", "queue", "counter", "set"}
     linear |= {"stack", "owner-mutex", "reentrant-mutex", "semaphore"}
     assert set(MODELS) == linear | {"bank", "log", "list-append", "rw-register", "long-fork"} | {
@@ -33,7 +33,7 @@ def test_models_and_levels_are_those_of_the_command_line() -> None:
 
 
 @pytest.mark.parametrize("model", MODELS)
-def test_history_of_a_nemesis_alone_passes_no_model(model: str) -> None:
+def test_a_history_with_only_nemesis_events_is_invalid_for_every_model(model: str) -> None:
     ops = read_jepsen_edn("[{:process :nemesis :type :info :f :start :value nil}]")
     findings = judge(History(ops), model, deadline=deadline_ns(10))
     assert worst(finding.verdict for finding in findings) == "invalid"
@@ -41,13 +41,13 @@ def test_history_of_a_nemesis_alone_passes_no_model(model: str) -> None:
 
 
 @pytest.mark.parametrize("model", ["queue", "counter", "unique-ids", "kafka", "bank", "log", "sessions"])
-def test_a_model_that_knows_none_of_the_functions_passes_nothing(model: str) -> None:
+def test_a_model_that_knows_none_of_the_operations_gives_unknown(model: str) -> None:
     findings = judge(History(sketch("0 does push 1\n0 does pop 1")), model, "serializable")
     assert worst(finding.verdict for finding in findings) == "unknown"
 
 
 @pytest.mark.parametrize("consistency", CONSISTENCIES)
-def test_every_level_is_taken(consistency: str) -> None:
+def test_every_consistency_level_is_accepted(consistency: str) -> None:
     history = History(sketch('0 does txn [["append",1,1]]'))
     (finding,) = judge(history, "list-append", consistency, deadline=deadline_ns(10))
     assert finding.verdict == "pass"
@@ -62,7 +62,7 @@ def test_unknown_names_are_refused() -> None:
         judge(history, "register", "eventual", deadline=deadline_ns(10))
 
 
-def test_weaker_consistency_asks_a_set_only_for_what_is_lost() -> None:
+def test_a_weaker_consistency_level_allows_stale_reads_of_a_set() -> None:
     stale = History(sketch("0 does add 1\n0 does read []\n0 does read [1]"))
     strict = judge(stale, "set", deadline=deadline_ns(10))
     assert [finding.verdict for finding in strict] == ["fail", "fail"]
@@ -88,7 +88,7 @@ def test_value_that_a_model_cannot_take_is_refused(model: str, text: str) -> Non
         judge(History(sketch(text)), model, deadline=deadline_ns(10))
 
 
-def test_nothing_acknowledged_is_never_a_pass() -> None:
+def test_a_history_without_acknowledged_operations_is_invalid() -> None:
     for model, text in (
         ("list-append", '0 maybe txn [["append",1,1]]\n1 fails txn [["r",1,null]]'),
         ("register", "0 maybe write 1\n1 fails write 2"),
@@ -108,7 +108,7 @@ def test_nothing_acknowledged_is_never_a_pass() -> None:
         ("rw-register", '0 does txn [["w","x",1]]\n1 does txn [["r","y",0],["r","x",1]]', 0),
     ],
 )
-def test_a_history_may_begin_with_another_value(model: str, text: str, initial: JSON) -> None:
+def test_a_history_may_have_a_custom_initial_value(model: str, text: str, initial: JSON) -> None:
     history = History(sketch(text))
     plain = judge(history, model, deadline=deadline_ns(10))
     given = judge(history, model, deadline=deadline_ns(10), initial=initial)
@@ -116,12 +116,12 @@ def test_a_history_may_begin_with_another_value(model: str, text: str, initial: 
     assert worst(finding.verdict for finding in given) == "pass"
 
 
-def test_an_initial_value_is_refused_where_there_is_none() -> None:
+def test_an_initial_value_is_rejected_for_a_model_without_one() -> None:
     with pytest.raises(ConfigError, match="the mutex model has no initial value"):
         judge(History(sketch("")), "mutex", initial=1)
 
 
-def test_a_search_without_end_leaves_the_cheap_checker_its_time() -> None:
+def test_an_expensive_search_does_not_starve_the_cheap_checker() -> None:
     adds = "\n".join(f"{process} invoke add {process}" for process in range(2, 24))
     history = History(sketch(f"0 does add 0\n{adds}\n0 does read [0]\n0 does read []\n1 does read [0,99]"))
     cheap, search = judge(history, "set", deadline=deadline_ns(0.4))

@@ -1,4 +1,4 @@
-"""Jepsen's queue of Kafka: what each anomaly looks like, and what none is. Cases after jepsen.tests.kafka's own."""
+"""The Kafka checker finds each anomaly and no others. The cases follow those of jepsen.tests.kafka."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def test_each_anomaly_is_found_and_nothing_else(text: str, found: dict[str, int]
     assert anomalies(text) == found
 
 
-def test_a_queue_that_is_sent_to_and_polled_is_kafkas() -> None:
+def test_a_queue_history_with_send_and_poll_uses_the_kafka_checker() -> None:
     event = "{{:type :{} :f :{} :process 0 :value [[:{}]]}}"
     said = [("invoke", "send", "send 1 5"), ("ok", "send", "send 1 [0 5]"), ("invoke", "poll", "poll"),
             ("ok", "poll", "poll {1 [[0 6]]}")]  # fmt: skip
@@ -81,13 +81,13 @@ def test_a_queue_that_is_sent_to_and_polled_is_kafkas() -> None:
     assert outlast.check(text, model="queue").verdict == "fail"
 
 
-def test_transactions_that_poll_from_each_other_are_a_circle() -> None:
+def test_transactions_that_poll_each_others_sends_are_a_g1c_cycle() -> None:
     assert anomalies("0 [:send x [0 a]] [:poll {y [[0 b]]}]\n1 [:send y [0 b]] [:poll {x [[0 a]]}]") == {
         "G1c": 1
     }
 
 
-def test_consumers_that_subscribe_may_be_moved() -> None:
+def test_a_subscribe_or_rebalance_excuses_a_nonmonotonic_poll() -> None:
     text = ACKED + SEEN + "\n3 subscribe [x y]\n2 [:poll {x [[0 a]]}]"
     checked = outlast.check(history(text), "jepsen-edn", "kafka")
     assert checked.verdict == "pass"
@@ -100,6 +100,6 @@ def test_consumers_that_subscribe_may_be_moved() -> None:
 
 
 @pytest.mark.parametrize("mop", ["[:send x]", "[:poll {x [[a b]]}]", "[:take x]", "3", "[:poll [1]]"])
-def test_what_is_no_queue_is_refused(mop: str) -> None:
+def test_a_malformed_kafka_transaction_is_rejected(mop: str) -> None:
     with pytest.raises(HistoryError, match="op 0 is not a valid Kafka txn"):
         anomalies(f"0 {mop}")

@@ -55,7 +55,7 @@ def order(history: History) -> Finding:
     return LogOrder().check(history, 0)
 
 
-def test_a_log_whose_messages_stand_where_they_were_acknowledged_passes() -> None:
+def test_a_log_with_every_message_at_its_acknowledged_offset_passes() -> None:
     assert order(log((1, 0, 1, 0), (2, 0, 2, 1), (3, 3, 4, 5))).verdict is Verdict.PASS
 
 
@@ -70,7 +70,7 @@ def test_a_message_before_one_that_was_acknowledged_earlier_is_found() -> None:
     assert order(log((1, 0, 6, 1), (2, 5, 7, 0))).verdict is Verdict.PASS  # they were open at once
 
 
-def test_a_message_that_is_gone_is_not_this_checkers_business() -> None:
+def test_the_order_check_ignores_a_lost_message() -> None:
     assert order(log((1, 0, 1, 0), (2, 2, 3, 1), final=[(1, 0)])).verdict is Verdict.PASS
 
 
@@ -79,7 +79,7 @@ def fault(name: str, at: float, until: float, *targets: str, **params: str) -> F
     return FaultRecord(name, targets, at_ns, at_ns, at_ns, until_ns + S, True, "", params, until_ns)
 
 
-def test_the_time_without_a_majority_is_where_faults_overlap_on_enough_nodes() -> None:
+def test_the_majority_is_lost_only_while_faults_overlap_on_enough_nodes() -> None:
     history = log((1, 0, 1, 0))
     one = replace(history, faults=(fault("process_kill", 4, 20, "n1"), fault("process_kill", 10, 18, "n2")))
     assert windows_without_majority(one) == [(10 * S, 18 * S)]
@@ -95,7 +95,7 @@ def test_the_time_without_a_majority_is_where_faults_overlap_on_enough_nodes() -
     assert windows_without_majority(replace(history, faults=(missed,))) == []
 
 
-def test_a_write_accepted_without_a_majority_is_found_and_one_that_was_open_before_is_not() -> None:
+def test_only_a_write_accepted_entirely_without_a_majority_fails() -> None:
     down = (fault("host_power_off", 4, 9, "n1", "n2"),)
     sound = replace(log((1, 3.9, 4.1, 0), (2, 8, 9.5, 1), (3, 10, 11, 2)), faults=down)
     assert NoMajority("log").check(sound, 0).verdict is Verdict.PASS
@@ -104,7 +104,7 @@ def test_a_write_accepted_without_a_majority_is_found_and_one_that_was_open_befo
     assert (found.verdict, found.value) == (Verdict.FAIL, 1)
 
 
-def test_without_such_a_moment_or_without_a_try_nothing_is_proven() -> None:
+def test_the_check_is_invalid_without_a_write_attempt_while_the_majority_is_lost() -> None:
     assert NoMajority("log").check(log((1, 0, 1, 0)), 0).verdict is Verdict.INVALID
     idle = replace(log((1, 0, 1, 0)), faults=(fault("host_power_off", 4, 9, "n1", "n2"),))
     assert NoMajority("log").check(idle, 0).verdict is Verdict.INVALID

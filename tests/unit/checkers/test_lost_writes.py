@@ -15,13 +15,13 @@ from outlast.history.op import Outcome
 from outlast.plugins.postgres.workloads.soak_rows import INSERT
 
 
-def test_an_unknown_op_may_be_there_or_not() -> None:
+def test_a_write_with_an_unknown_outcome_may_be_present_or_absent() -> None:
     rows = [*steady(0, 1), Row(100, 2, outcome=Outcome.INFO), Row(101, 3, took=-1, outcome=Outcome.INFO)]
     finding = LostWrites().check(Story(rows, values=[*range(10), 100]).history(), 0)
     assert (finding.verdict, finding.value, finding.anomalies) == (Verdict.PASS, 0, {})
 
 
-def test_a_lost_local_commit_is_told_and_fails_only_above_its_own_limit() -> None:
+def test_a_lost_local_commit_is_reported_and_fails_only_above_its_own_limit() -> None:
     rows = [*steady(0, 1), Row(100, 2, outcome=Outcome.LOCAL)]
     history = Story(rows, values=list(range(10))).history()
     finding = LostWrites().check(history, 0)
@@ -37,7 +37,7 @@ def test_losses_within_the_limit_pass_and_are_still_named() -> None:
     assert [evidence.details["value"] for evidence in finding.evidence] == [8, 9]
 
 
-def test_no_acknowledgement_at_all_is_invalid_and_no_final_read_unknown() -> None:
+def test_no_acknowledgement_gives_invalid_and_no_final_read_gives_unknown() -> None:
     assert (
         LostWrites().check(Story([Row(1, 1, outcome=Outcome.INFO)]).history(), 0).verdict == Verdict.INVALID
     )
@@ -78,24 +78,24 @@ def lost_one(
         ("", "rewound"),
     ],
 )
-def test_the_cause_of_a_loss_is_what_its_server_waited_for(durability: str, cause: str) -> None:
+def test_the_cause_of_a_loss_follows_from_the_servers_durability_mode(durability: str, cause: str) -> None:
     finding = lost_one(durability)
     assert finding.verdict is Verdict.FAIL
     assert finding.evidence[0].details["cause"] == cause
     assert finding.summary.endswith(f"cause: {cause} (1)")
 
 
-def test_a_write_that_its_own_timeline_lost_was_removed() -> None:
+def test_a_write_lost_before_the_timeline_fork_has_the_cause_removed() -> None:
     assert lost_one("async", lsn=500).evidence[0].details["cause"] == "removed"
 
 
-def test_a_cancelled_wait_is_a_cause_of_its_own() -> None:
+def test_a_cancelled_sync_wait_is_reported_as_the_cause() -> None:
     finding = lost_one("sync", outcome=Outcome.LOCAL)
     assert finding.anomalies == {"local_lost": 1}
     assert finding.evidence[0].details["cause"] == "sync-wait-cancelled"
 
 
-def test_what_the_server_waited_for_later_is_no_cause() -> None:
+def test_a_durability_mode_observed_after_the_write_is_not_used_as_the_cause() -> None:
     rows = [Row(100, 1, lsn=2000), Row(101, 1.1, lsn=10)]
     history = Story(rows, [101], timeline_starts=BRANCHED).history()
     later = NodeObservation(s(5), "n1", "node", "primary", 1, 0, "running", "async")
@@ -110,13 +110,13 @@ def test_the_node_that_still_has_the_row_is_named() -> None:
     assert "no node has the data any more" in lost_one(strays={"n3": [5]}).evidence[0].message
 
 
-def test_a_value_that_failed_and_was_then_acknowledged_may_be_there() -> None:
+def test_a_value_that_failed_and_was_then_acknowledged_may_be_present() -> None:
     rows = [*steady(0, 1), Row(100, 2, outcome=Outcome.FAIL), Row(100, 3)]
     finding = LostWrites().check(Story(rows, [*range(10), 100]).history(), 0)
     assert (finding.verdict, finding.anomalies) == (Verdict.PASS, {})
 
 
-def test_a_value_that_is_there_as_often_as_it_may_have_been_written_is_no_duplicate() -> None:
+def test_a_value_is_a_duplicate_only_if_it_has_more_rows_than_possible_writes() -> None:
     rows = [*steady(0, 1), Row(100, 2, outcome=Outcome.INFO), Row(100, 3)]
     assert LostWrites().check(Story(rows, [*range(10), 100, 100]).history(), 0).verdict is Verdict.PASS
     assert LostWrites().check(Story(rows, [*range(10), 100]).history(), 0).verdict is Verdict.PASS
@@ -124,7 +124,7 @@ def test_a_value_that_is_there_as_often_as_it_may_have_been_written_is_no_duplic
     assert (finding.verdict, finding.anomalies) == (Verdict.FAIL, {"duplicate": 1})
 
 
-def test_a_value_acknowledged_twice_with_one_row_has_lost_one() -> None:
+def test_a_value_acknowledged_twice_but_stored_once_counts_as_one_loss() -> None:
     rows = [*steady(0, 1), Row(100, 2), Row(100, 3)]
     finding = LostWrites().check(Story(rows, [*range(10), 100]).history(), 0)
     assert (finding.verdict, finding.value, finding.anomalies) == (Verdict.FAIL, 1, {"lost": 1})
@@ -132,7 +132,7 @@ def test_a_value_acknowledged_twice_with_one_row_has_lost_one() -> None:
     assert LostWrites().check(Story(rows, [*range(10), 100, 100]).history(), 0).verdict is Verdict.PASS
 
 
-def test_what_was_acknowledged_after_the_final_read_had_begun_is_not_lost() -> None:
+def test_a_write_acknowledged_after_the_final_read_began_is_not_lost() -> None:
     rows = [*steady(0, 1), Row(100, 2, took=20)]  # the final read is at 11 s
     assert LostWrites().check(Story(rows, list(range(10))).history(), 0).verdict is Verdict.PASS
     assert LostWrites().check(Story(rows, list(range(9))).history(), 0).anomalies == {"lost": 1}
@@ -150,19 +150,19 @@ def power_lost(
 
 
 @pytest.mark.parametrize("durability", ["sync", "async"])
-def test_what_a_power_loss_took_from_unsynced_disks_was_lost_by_fsync(durability: str) -> None:
+def test_a_power_loss_with_fsync_off_has_the_cause_fsync_off(durability: str) -> None:
     found = power_lost(durability, synced=False)
     assert found.summary.endswith("cause: fsync-off (1)")
     assert "fsync was off" in found.evidence[0].message
     assert power_lost(durability, synced=True).evidence[0].details["cause"] == "removed"
 
 
-def test_an_asynchronous_commit_that_a_crash_took_was_not_removed() -> None:
+def test_an_asynchronous_commit_lost_in_a_crash_has_the_cause_unflushed() -> None:
     assert power_lost("off", synced=True).evidence[0].details["cause"] == "unflushed"
     assert lost_one("off", lsn=500).evidence[0].details["cause"] == "removed"
 
 
-def test_what_a_failover_without_a_standby_to_wait_for_lost_was_not_lost_by_fsync() -> None:
+def test_a_loss_in_an_asynchronous_failover_is_not_blamed_on_fsync() -> None:
     rows = [Row(100, 2, lsn=2000)]
     story = Story(rows, [], timeline_starts=BRANCHED, faults=[fault(3, "power_loss")])
     seen = NodeObservation(s(1.5), "n1", "node", "primary", 1, 0, "running", "async", synced=False)
@@ -172,27 +172,27 @@ def test_what_a_failover_without_a_standby_to_wait_for_lost_was_not_lost_by_fsyn
     )
 
 
-def test_a_client_that_knows_neither_node_nor_timeline_is_no_evidence_of_a_removal() -> None:
+def test_a_loss_without_a_known_node_or_timeline_is_not_called_removed() -> None:
     found = power_lost("sync", synced=True, timeline=0, node="", others=("n2",))
     assert found.evidence[0].details["cause"] == "unknown"
     assert power_lost("sync", synced=False, timeline=0, node="").evidence[0].details["cause"] == "fsync-off"
 
 
-def test_what_every_node_lost_with_its_power_though_fsync_was_on_was_acknowledged_too_early() -> None:
+def test_a_power_loss_on_every_node_with_fsync_on_has_the_cause_before_sync() -> None:
     """etcd#14370: a member alone acknowledges while it still writes its log."""
     found = power_lost("sync", synced=True, timeline=0, node="")
     assert found.summary.endswith("cause: before-sync (1)")
     assert "the commit was acknowledged before it reached the disk" in found.evidence[0].message
 
 
-def test_where_clients_know_no_timeline_a_loss_is_told_without_one_and_by_its_offset() -> None:
+def test_a_loss_without_a_timeline_is_reported_by_its_offset() -> None:
     found = power_lost("sync", synced=True, timeline=0, node="n1").evidence[0]
     assert "by n1 at offset" in found.message
     assert "timeline 0" not in found.message
     assert (found.details["timeline"], found.details["lsn"]) == (None, None)
 
 
-def test_a_row_without_a_value_of_ours_is_told_without_its_sentinel() -> None:
+def test_a_phantom_row_is_reported_without_its_sentinel_value() -> None:
     finding = LostWrites().check(Story(steady(0, 1), values=[*range(10), -1]).history(), 0)
     assert finding.anomalies == {"phantom": 1}
     assert (
@@ -200,7 +200,7 @@ def test_a_row_without_a_value_of_ours_is_told_without_its_sentinel() -> None:
     )
 
 
-def test_a_lost_row_of_the_soak_is_named_by_the_id_that_it_had() -> None:
+def test_a_lost_soak_row_is_named_by_its_id() -> None:
     history = Story(steady(0, 1), values=list(range(9))).history()
     ops = replace(history.ops, f_names=(INSERT,), payload=[f"[{50 + row}, 1, 2]" for row in range(10)])
     assert history.final is not None

@@ -13,7 +13,7 @@ SOUND = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :o
 STALE = SOUND + "{:process 1, :type :invoke, :f :read}\n{:process 1, :type :ok, :f :read, :value 2}\n"
 
 
-def test_a_file_and_its_text_are_judged_alike(tmp_path: Path) -> None:
+def test_a_file_and_its_text_get_the_same_verdict(tmp_path: Path) -> None:
     path = tmp_path / "h.edn"
     for text, verdict in ((SOUND, "pass"), (STALE, "fail")):
         path.write_text(text)
@@ -26,7 +26,7 @@ def test_a_file_and_its_text_are_judged_alike(tmp_path: Path) -> None:
     assert finding.evidence
 
 
-def test_a_level_an_initial_value_and_a_deadline_are_taken() -> None:
+def test_consistency_initial_value_and_deadline_are_accepted() -> None:
     text = "w(1,5,0,0)\nr(1,5,1,1)\nr(1,0,1,2)"
     assert outlast.check(text).model == "rw-register"
     assert outlast.check(text).verdict == "fail"
@@ -37,7 +37,7 @@ def test_a_level_an_initial_value_and_a_deadline_are_taken() -> None:
     assert outlast.check("", model="register").verdict == "invalid"
 
 
-def test_what_makes_no_sense_is_an_error_that_names_it(tmp_path: Path) -> None:
+def test_invalid_arguments_raise_errors_that_name_the_problem(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="unknown format csv"):
         outlast.check(SOUND, "csv", "register")
     with pytest.raises(ConfigError, match="unknown model heap"):

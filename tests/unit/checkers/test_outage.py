@@ -20,7 +20,7 @@ def failover(**given: object) -> Story:
     return Story(rows, kept, faults=[fault(3.05)], **given)  # type: ignore[arg-type]
 
 
-def test_an_ack_that_is_lost_ends_no_outage() -> None:
+def test_a_lost_write_does_not_end_an_outage() -> None:
     gap = longest_gap(failover().history())
     assert gap.seconds == pytest.approx(6.001 - 3.1)
     assert gap.ended
@@ -34,7 +34,7 @@ def test_without_a_final_read_every_ack_counts_but_the_verdict_is_unknown() -> N
     assert Outage().check(history, 0).verdict == Verdict.UNKNOWN
 
 
-def test_a_gap_before_the_first_fault_is_not_its_outage() -> None:
+def test_a_gap_before_the_first_fault_is_not_counted_as_the_outage() -> None:
     story = Story([*steady(0, 1), *refused(1, 4), *steady(4, 10, start=50)], faults=[fault(5)])
     assert longest_gap(story.history()).seconds == pytest.approx(0.001)
 
@@ -67,7 +67,7 @@ def test_the_longest_of_several_outages_is_named_with_its_fault() -> None:
     assert gap.fault.fault == "process_kill"
 
 
-def test_the_parts_are_detect_promote_and_route() -> None:
+def test_an_outage_is_split_into_detection_promotion_and_routing() -> None:
     story = failover(
         observations=[
             seen(1, "n1", "primary", 1),
@@ -105,12 +105,12 @@ def test_the_pause_between_rare_writes_is_not_reconnection(every: int, route_s: 
     assert (gap.detect_s, gap.promote_s, gap.route_s) == (pytest.approx(4), None, route_s)
 
 
-def test_without_a_new_primary_there_are_no_parts() -> None:
+def test_an_outage_has_no_phases_without_a_new_primary() -> None:
     story = failover(observations=[seen(1, "n1", "primary", 1), seen(7, "n1", "primary", 1)])
     assert longest_gap(story.history()).detect_s is None
 
 
-def test_the_limit_is_held() -> None:
+def test_an_outage_fails_only_above_its_limit() -> None:
     history = failover().history()
     assert Outage(limit=3).check(history, 0).verdict == Verdict.PASS
     finding = Outage(limit=2.9).check(history, 0)
@@ -120,7 +120,7 @@ def test_the_limit_is_held() -> None:
     assert Outage().check(history, 0).verdict == Verdict.PASS
 
 
-def test_no_acknowledgement_at_all_is_invalid() -> None:
+def test_a_history_without_acknowledgements_is_invalid() -> None:
     rows = [
         Row(1, 1, outcome=Outcome.FAIL),
         Row(2, 2, outcome=Outcome.INFO),
@@ -129,7 +129,7 @@ def test_no_acknowledgement_at_all_is_invalid() -> None:
     assert Outage().check(Story(rows).history(), 0).verdict == Verdict.INVALID
 
 
-def test_acks_of_which_none_lasted_are_an_outage_of_the_whole_load() -> None:
+def test_the_whole_run_is_an_outage_if_every_acknowledged_write_is_lost() -> None:
     assert longest_gap(Story(steady(0, 9), values=[]).history()).seconds == pytest.approx(10)
 
 
@@ -138,28 +138,28 @@ def test_availability_counts_ops_that_were_not_sent() -> None:
     assert availability(Story(rows).history()) == pytest.approx(0.75)
 
 
-def test_a_time_in_which_nobody_asked_is_no_outage() -> None:
+def test_time_without_requests_is_not_an_outage() -> None:
     rows = [Row(i, 4.0 * i) for i in range(5)]
     finding = Outage(limit=3).check(Story(rows, faults=[fault(3)], end=20).history(), 0)
     assert finding.verdict is Verdict.PASS
     assert finding.value == pytest.approx(0.001)
 
 
-def test_an_op_that_nobody_answers_is_an_outage_from_its_sending_on() -> None:
+def test_an_outage_starts_when_an_unanswered_operation_was_sent() -> None:
     rows = [Row(0, 0), Row(1, 4, took=3, outcome=Outcome.INFO), Row(2, 8)]
     gap = longest_gap(Story(rows).history())
     assert gap.seconds == pytest.approx(8.001 - 4)
     assert gap.ended
 
 
-def test_a_fault_that_began_before_the_load_opens_no_outage_before_it() -> None:
+def test_time_before_the_workload_starts_is_not_an_outage() -> None:
     story = Story([*steady(0.2, 10)], faults=[fault(-30)])
     finding = Outage(limit=3).check(story.history(), 0)
     assert finding.verdict is Verdict.PASS
     assert finding.value == pytest.approx(0.001)
 
 
-def test_an_outage_that_was_not_over_is_a_lower_bound_and_never_passes() -> None:
+def test_an_unfinished_outage_is_a_lower_bound_and_never_passes() -> None:
     history = Story([*steady(0, 6), *refused(6, 10)], faults=[fault(6)]).history()
     assert Outage(limit=3).check(history, 0).verdict is Verdict.FAIL
     finding = Outage(limit=30).check(history, 0)
@@ -169,7 +169,7 @@ def test_an_outage_that_was_not_over_is_a_lower_bound_and_never_passes() -> None
     assert Outage().check(history, 0).verdict is Verdict.UNKNOWN
 
 
-def test_a_second_outage_that_was_not_over_keeps_a_first_one_from_passing() -> None:
+def test_an_unfinished_second_outage_prevents_a_pass() -> None:
     rows = [*steady(0, 1), *refused(1, 6), *steady(6, 9, start=100), *refused(9, 10, start=950_000)]
     finding = Outage(limit=30).check(Story(rows, faults=[fault(1), fault(9)]).history(), 0)
     assert finding.verdict is Verdict.UNKNOWN
@@ -177,19 +177,19 @@ def test_a_second_outage_that_was_not_over_keeps_a_first_one_from_passing() -> N
     assert "at least 1.0 s" in finding.summary
 
 
-def test_an_ack_after_the_load_had_ended_says_when_the_outage_was_over() -> None:
+def test_an_acknowledgement_after_the_workload_ends_closes_the_outage() -> None:
     rows = [*steady(0, 6), Row(100, 6, took=5)]
     finding = Outage(limit=30).check(Story(rows, faults=[fault(6)]).history(), 0)
     assert finding.verdict is Verdict.PASS
     assert finding.value == pytest.approx(5)
 
 
-def test_ops_that_were_due_before_the_load_began_count_for_no_availability() -> None:
+def test_operations_due_before_the_workload_began_do_not_affect_availability() -> None:
     rows = [*steady(0, 3), Row(100, -0.2, outcome=Outcome.FAIL)]
     assert availability(Story(rows).history()) == 1
 
 
-def test_a_program_that_tells_of_ops_once_they_are_done_is_out_while_it_says_nothing() -> None:
+def test_silence_is_an_outage_for_a_program_that_reports_only_completions() -> None:
     told = [*steady(0, 4, every=1.0), *steady(8, 10, start=50, every=1.0)]
     finding = Outage(limit=3, lasting=False).check(Story(told, faults=[fault(4)]).history(final=False), 0)
     assert finding.verdict is Verdict.FAIL
@@ -211,7 +211,7 @@ def test_a_program_that_tells_of_ops_once_they_are_done_is_out_while_it_says_not
         ((UNSENT,), 8, Verdict.UNKNOWN),
     ],
 )
-def test_a_load_that_ends_with_aborts_on_purpose_does_not_end_in_an_outage(
+def test_deliberate_aborts_at_the_end_of_a_workload_leave_no_open_outage(
     errors: tuple[str, ...], limit: float, verdict: Verdict
 ) -> None:
     last = [Row(1000 + n, 9, 1.0, Outcome.FAIL, error=error) for n, error in enumerate(errors)]
@@ -222,7 +222,7 @@ def test_a_load_that_ends_with_aborts_on_purpose_does_not_end_in_an_outage(
     ("healing_s", "ending", "is_noted"),
     [(4, "", False), (5.5, "", True), (5.5, "completed", False), (7, "", False)],
 )
-def test_an_outage_that_went_on_until_a_late_healing_says_so(
+def test_the_summary_notes_an_outage_that_lasted_until_the_fault_was_healed(
     healing_s: float, ending: str, is_noted: bool
 ) -> None:
     held = replace(fault(3.05), healing_ns=s(healing_s), healed_ns=s(healing_s + 0.1), ending=ending)
@@ -232,7 +232,7 @@ def test_an_outage_that_went_on_until_a_late_healing_says_so(
 
 
 @pytest.mark.parametrize(("started_s", "is_noted"), [(4, False), (5.5, True), (7, False)])
-def test_an_outage_that_went_on_until_a_later_step_says_so(started_s: float, is_noted: bool) -> None:
+def test_the_summary_notes_an_outage_that_lasted_until_a_later_step(started_s: float, is_noted: bool) -> None:
     moves = tuple(replace(fault(at_s), fault="switchover", ending="completed") for at_s in (3.05, started_s))
     finding = Outage(limit=2).check(replace(failover().history(), faults=moves), 0)
     assert finding.verdict is Verdict.FAIL

@@ -1,4 +1,4 @@
-"""A verdict by time that our own slowness may have made is none; what no slowness can do stays as it is."""
+"""Overload makes a timing verdict invalid. It never changes a verdict that slowness cannot cause."""
 
 from __future__ import annotations
 
@@ -66,17 +66,17 @@ def test_overload_leaves_the_differences_check_alone() -> None:
     assert judged(unknown, BUSY) == unknown
 
 
-def test_what_passes_is_as_it_is() -> None:
+def test_overload_does_not_change_a_pass() -> None:
     assert judged(Outage(limit=30).check(OUT, 0), BUSY).verdict is Verdict.PASS
 
 
 @pytest.mark.parametrize("checker", [LostWrites(), SplitBrain(), ReplicasEqual()], ids=lambda one: one.name)
-def test_no_slowness_excuses_a_lost_write_two_writers_or_nodes_that_differ(checker: object) -> None:
+def test_overload_never_excuses_lost_writes_split_brain_or_diverged_replicas(checker: object) -> None:
     failed = Finding(checker.name, Verdict.FAIL, "it is so", anomalies={"different": 1})  # type: ignore[attr-defined]
     assert judged(failed, BUSY) == failed
 
 
-def test_nodes_that_only_came_back_too_late_are_excused() -> None:
+def test_overload_excuses_a_missing_node_but_not_a_diverged_one() -> None:
     late = Finding("replicas_equal", Verdict.FAIL, "the nodes do not agree", anomalies={"missing": 1})
     assert judged(late, BUSY).verdict is Verdict.INVALID
     assert judged(replace(late, anomalies={"missing": 1, "different": 1}), BUSY).verdict is Verdict.FAIL
@@ -87,7 +87,7 @@ stale_reads success throughput promotions unplanned_promotions writable_again wr
 
 
 @pytest.mark.parametrize("name", [*BY_TIME.split(), "rejoin_s", "detected_s"])
-def test_a_failure_that_cannot_be_weighed_is_not_excused(name: str) -> None:
+def test_a_failure_without_measurements_is_not_excused(name: str) -> None:
     assert judged(Finding(name, Verdict.FAIL, "too long"), BUSY).verdict is Verdict.FAIL
     assert judged(Finding(name, Verdict.UNKNOWN, "not seen"), BUSY).verdict is Verdict.INVALID
 
@@ -109,14 +109,14 @@ def test_a_rejoin_that_another_fault_held_up_for_longer_than_the_limit_is_late_o
     assert judged(late, BUSY).verdict is Verdict.INVALID
 
 
-def test_stolen_time_and_our_own_lag_count_too() -> None:
+def test_cpu_steal_and_outlasts_own_stalls_count_as_overload() -> None:
     assert "CPU steal time 30%" in too_busy(watched(0, 0.3), (), s(0), s(10))
     lagged = replace(QUIET, lags=((s(5), 1.6),))
     assert "Outlast itself stalled for 1.6 s" in too_busy(lagged, (), s(4), s(10))
     assert too_busy(lagged, (), s(6), s(10)) == ""
 
 
-def test_a_fault_that_takes_processor_time_is_no_excuse_for_what_it_does() -> None:
+def test_cpu_pressure_during_a_cpu_fault_is_not_overload() -> None:
     starving = replace(fault(2, "cpu_starve"), healed_ns=s(8))
     assert too_busy(BUSY, (starving,), s(3), s(9)) == ""
     assert too_busy(BUSY, (starving,), s(9), s(12)) != ""
@@ -129,27 +129,27 @@ def unsent(count: int) -> History:
     return replace(history, ops=replace(history.ops, error=errors, error_names=(UNSENT,)))
 
 
-def test_a_load_that_was_not_the_one_asked_for_is_invalid_when_the_machine_was_busy() -> None:
+def test_many_unsent_operations_on_a_busy_machine_make_the_run_invalid() -> None:
     assert AsPlanned().check(replace(unsent(60), lateness=BUSY), 0).verdict is Verdict.INVALID
     assert AsPlanned().check(replace(unsent(5), lateness=BUSY), 0).verdict is Verdict.PASS
     assert AsPlanned().check(replace(unsent(60), lateness=QUIET), 0).verdict is Verdict.PASS
     assert AsPlanned().check(unsent(60), 0).verdict is Verdict.PASS
 
 
-def test_a_load_that_finds_no_client_free_in_an_outage_waits_for_the_database() -> None:
+def test_operations_unsent_during_an_outage_are_not_blamed_on_overload() -> None:
     history = Story([*steady(0, 5), *refused(6, 10)]).history()
     errors = np.where(history.ops.outcome == 0, -1, 0).astype(np.int32)
     waiting = replace(history, ops=replace(history.ops, error=errors, error_names=(UNSENT,)), lateness=BUSY)
     assert AsPlanned().check(waiting, 0).verdict is Verdict.PASS
 
 
-def test_a_fault_that_came_late_makes_another_experiment() -> None:
+def test_a_late_fault_makes_the_run_invalid() -> None:
     found = AsPlanned().check(replace(OUT, lateness=replace(QUIET, fault_late_s=3.0)), 0)
     assert found.verdict is Verdict.INVALID
     assert "a fault was injected 3.0 s late (limit 2 s)" in found.summary
 
 
-def test_an_op_that_was_due_before_the_load_began_is_nobodys_error() -> None:
+def test_an_operation_due_before_the_workload_began_is_not_an_error() -> None:
     early = Story([*refused(-0.5, 0), *steady(0, 10)]).history()
     assert ErrorsOutside("write_errors", ("append",)).check(early, 0).verdict is Verdict.PASS
     later = Story([*steady(0, 5), *refused(5, 5.1), *steady(5.1, 10, start=100)]).history()
@@ -175,7 +175,7 @@ def test_the_figures_are_those_of_the_whole_run() -> None:
     assert figures(Lateness()) is None
 
 
-def test_a_few_milliseconds_make_no_machine_too_busy() -> None:
+def test_a_few_milliseconds_of_pressure_are_not_overload() -> None:
     brief = Lateness(((s(1), 0.0, 0.0), (s(1.01), 0.01, 0.01)))
     assert judged(Finding("experiment", Verdict.FAIL, "nobody leads"), brief).verdict is Verdict.FAIL
 

@@ -1,4 +1,4 @@
-"""A log is out while any of its partitions is."""
+"""A log is down while any of its partitions is down."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def judge(*sent: Sent) -> Finding:
 
 
 @pytest.mark.parametrize("tries_until", [3.1, 7], ids=["it looks for a leader", "it is refused"])
-def test_one_partition_that_is_out_is_an_outage_while_another_serves(tries_until: float) -> None:
+def test_one_unavailable_partition_is_an_outage_even_if_another_serves(tries_until: float) -> None:
     found = judge(SERVED, (1, 1, [*steady(0, 3), *refused(3, tries_until), *steady(7, 10)]))
     assert found.verdict is Verdict.FAIL
     assert found.value == pytest.approx(4.001)
@@ -46,16 +46,16 @@ def test_a_partition_that_never_comes_back_does_not_pass(since: float, verdict: 
     assert found.value == pytest.approx(10 - since)
 
 
-def test_the_trouble_of_one_client_is_no_outage_of_a_partition_that_serves_another() -> None:
+def test_one_failing_client_is_not_an_outage_if_the_partition_serves_another() -> None:
     assert judge(SERVED, (1, 0, [*steady(0, 3), *refused(3, 10)])).value == pytest.approx(0.1)
 
 
-def test_a_partition_is_not_out_while_nobody_waits_for_it() -> None:
+def test_a_partition_is_not_down_while_no_operation_waits_for_it() -> None:
     seldom = [*refused(3.05, 3.15), *refused(6.05, 6.15), *steady(9.05, 9.15)]
     assert judge(SERVED, (0, 1, seldom)).value == pytest.approx(0.051)
 
 
-def test_ops_that_no_client_took_are_of_no_partition() -> None:
+def test_unsent_operations_count_against_no_partition() -> None:
     assert judge(SERVED, (8, 1, refused(3, 3.5))).verdict is Verdict.PASS
 
 

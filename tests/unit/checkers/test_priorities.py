@@ -29,9 +29,9 @@ def test_a_lower_priority_fails_and_is_named() -> None:
     )
 
 
-def test_no_promotion_is_no_proof() -> None:
+def test_the_verdict_is_unknown_without_a_promotion() -> None:
     assert judged()[0] is Verdict.UNKNOWN
 
 
-def test_priorities_that_nobody_gave_are_no_proof() -> None:
+def test_the_verdict_is_unknown_without_priorities() -> None:
     assert judged(seen(9, "b", "primary", 2), ranks={})[0] is Verdict.UNKNOWN

@@ -1,4 +1,4 @@
-"""Rejoin is measured from the healing to the first sight of the node on the newest timeline."""
+"""A rejoin is measured from the healing to the first sample of the node on the newest timeline."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ def follows(first_s: float) -> tuple[NodeObservation, ...]:
     return tuple(seen(at, "n1", "standby", 2, int(10 * (at - 0.5))) for at in moments)
 
 
-def test_the_first_of_two_sights_of_a_node_that_moves_with_its_primary_ends_it() -> None:
+def test_a_rejoin_ends_at_the_first_of_two_samples_that_show_the_node_following() -> None:
     finding = Rejoin(10).check(told(*BEFORE, *LATER, seen(6, "n1", "standby", 1, 60), *follows(7.5)), 0)
     assert (finding.verdict, finding.value) == (Verdict.PASS, 2.5)
 
 
-def test_over_the_limit_fails() -> None:
+def test_a_rejoin_over_the_limit_fails() -> None:
     assert Rejoin(2).check(told(*BEFORE, *LATER, *follows(7.5)), 0).verdict is Verdict.FAIL
 
 
@@ -51,16 +51,16 @@ def test_a_node_that_stays_on_the_old_timeline_has_not_rejoined() -> None:
 
 
 @pytest.mark.parametrize("lsn", [30, 40, 65], ids=["behind", "as at the healing", "as once after it"])
-def test_a_node_whose_position_stands_still_has_not_rejoined_whatever_it_says(lsn: int) -> None:
+def test_a_standby_whose_position_does_not_advance_has_not_rejoined(lsn: int) -> None:
     still = tuple(seen(at, "n1", "standby", 2, lsn) for at in (6, 6.5, 7, 8, 9, 10, 12))
     assert Rejoin(10).check(told(*BEFORE, *LATER, *still), 0).verdict is Verdict.FAIL
 
 
-def test_one_sight_is_none() -> None:
+def test_a_single_sample_does_not_prove_a_rejoin() -> None:
     assert Rejoin(10).check(told(*BEFORE, *LATER, *follows(7.5)[:1]), 0).verdict is Verdict.FAIL
 
 
-def test_a_node_that_flips_has_rejoined_once_it_stays() -> None:
+def test_a_flapping_node_has_rejoined_once_it_is_stable() -> None:
     flips = (
         *follows(6)[:1],
         seen(6.2, "n1", "", 0),
@@ -72,7 +72,7 @@ def test_a_node_that_flips_has_rejoined_once_it_stays() -> None:
     assert (finding.verdict, finding.value) == (Verdict.PASS, 5)
 
 
-def test_a_primary_that_writes_nothing_is_followed_by_whoever_has_what_it_has() -> None:
+def test_a_standby_at_the_position_of_an_idle_primary_has_rejoined() -> None:
     idle = [
         seen(at, node, role, 2, 40)
         for at in (6, 7, 8)
@@ -82,7 +82,7 @@ def test_a_primary_that_writes_nothing_is_followed_by_whoever_has_what_it_has() 
     assert (finding.verdict, finding.value) == (Verdict.PASS, 1)
 
 
-def test_a_fault_that_the_next_one_overtook_is_judged_by_that_one() -> None:
+def test_a_rejoin_interrupted_by_the_next_fault_is_timed_from_that_faults_healing() -> None:
     once = told(*BEFORE, *LATER, *follows(9))
     again = replace(once.faults[0], started_ns=6 * NS_PER_S, at_ns=6 * NS_PER_S, healed_ns=8 * NS_PER_S)
     finding = Rejoin(10).check(replace(once, faults=(*once.faults, again)), 0)
@@ -93,20 +93,18 @@ def test_a_fault_that_the_next_one_overtook_is_judged_by_that_one() -> None:
     assert Rejoin(10).check(first, 0).verdict is Verdict.FAIL, "nobody saw it follow after the last healing"
 
 
-def test_the_cluster_is_whole_again_when_the_last_node_follows() -> None:
+def test_the_cluster_is_healthy_again_when_the_last_node_follows() -> None:
     history = told(*BEFORE, *LATER, *follows(7.5))
     assert whole_again_s(history) == 2.5
     assert whole_again_s(told(*BEFORE, *LATER)) is None
     assert whole_again_s(replace(history, faults=())) is None
 
 
-def test_without_a_node_to_wait_for_it_is_unknown() -> None:
+def test_the_verdict_is_unknown_if_no_node_has_to_rejoin() -> None:
     assert Rejoin(10).check(History(ops([])), 0).verdict is Verdict.UNKNOWN
 
 
-def test_after_a_partition_a_system_gets_the_time_that_its_own_time_outs_take_and_the_finding_says_so() -> (
-    None
-):
+def test_the_limit_after_a_partition_includes_the_systems_reconnect_time() -> None:
     back = (*BEFORE, *LATER, *follows(11.5))
     cut = replace(
         told(*back), faults=tuple(replace(one, fault="net_partition") for one in told(*back).faults)
@@ -119,7 +117,7 @@ def test_after_a_partition_a_system_gets_the_time_that_its_own_time_outs_take_an
     assert (killed.verdict, killed.limit) == (Verdict.FAIL, 5)
 
 
-def test_a_fault_that_was_never_healed_has_nothing_that_counts_from_a_healing() -> None:
+def test_there_is_no_recovery_time_if_the_last_fault_was_never_healed() -> None:
     """A soak whose last failover was never caught up with: what the one before it took is not its time."""
     history = told(*BEFORE, *LATER, *follows(7.5))
     assert last_healing_ns(history.faults) == 5 * NS_PER_S

@@ -17,12 +17,12 @@ def test_equal_hashes_at_the_same_position_pass() -> None:
     assert (finding.verdict, finding.value) == (Verdict.PASS, True)
 
 
-def test_a_single_node_has_nothing_to_be_compared_with() -> None:
+def test_comparing_a_single_node_is_invalid() -> None:
     story = Story(steady(0, 1), contents=(content("n1"),))
     assert ReplicasEqual().check(story.history(), 0).verdict == Verdict.INVALID
 
 
-def test_equal_nodes_that_acknowledged_nothing_prove_nothing() -> None:
+def test_equal_nodes_without_acknowledged_writes_are_invalid() -> None:
     story = Story([Row(1, 1, outcome=Outcome.FAIL)], values=[])
     assert ReplicasEqual().check(story.history(), 0).verdict == Verdict.INVALID
 
@@ -47,7 +47,7 @@ def test_a_primary_that_is_not_compared_is_missing() -> None:
     assert (finding.verdict, finding.anomalies) == (Verdict.FAIL, {"missing": 1})
 
 
-def test_nodes_without_any_table_prove_nothing() -> None:
+def test_nodes_without_any_table_are_invalid() -> None:
     none = tuple(replace(content(node), table_hashes={}, row_counts={}) for node in ("n1", "n2"))
     gone = tuple(content(node, table_hash=NO_TABLE, rows=0) for node in ("n1", "n2"))
     for contents in (none, gone):

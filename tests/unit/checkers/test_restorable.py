@@ -1,4 +1,4 @@
-"""What was restored is held to what was acknowledged by the instant, and to nothing of later."""
+"""A restore must hold every write acknowledged by the target time, and no later write."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def restored(values: list[int], rows: list[Row] = ROWS, *, instant: float | None
     return replace(Story(rows).history(), restored=read)
 
 
-def test_all_of_before_and_nothing_of_later_passes() -> None:
+def test_a_restore_with_exactly_the_writes_before_the_target_time_passes() -> None:
     finding = Restorable().check(restored(list(range(20))), 0)
     assert (finding.verdict, finding.value, finding.anomalies) == (Verdict.PASS, 0, {})
     assert "20 of 20 writes acknowledged by 2.0 s, and 0 of 20 later writes" in finding.summary
@@ -36,12 +36,12 @@ def test_a_write_acknowledged_before_the_instant_and_missing_is_lost() -> None:
     assert finding.evidence[1].details["value"] == 10
 
 
-def test_a_write_sent_after_the_instant_and_there_fails() -> None:
+def test_a_restored_write_that_was_sent_after_the_target_time_fails() -> None:
     finding = Restorable().check(restored([*range(20), 31]), 0)
     assert (finding.verdict, finding.value, finding.anomalies) == (Verdict.FAIL, 0, {"later": 1})
 
 
-def test_a_write_that_was_open_at_the_instant_may_be_there_or_not() -> None:
+def test_a_write_in_flight_at_the_target_time_may_be_present_or_absent() -> None:
     rows = [*steady(0, 1), Row(100, INSTANT - 0.1, took=0.5), Row(101, 1.5, took=-1, outcome=Outcome.INFO)]
     for values in (list(range(10)), [*range(10), 100], [*range(10), 101]):
         assert Restorable().check(restored(values, rows), 0).verdict == Verdict.PASS
@@ -69,5 +69,5 @@ def test_a_restore_that_fails_is_a_failure_and_none_at_all_is_unknown() -> None:
     assert Restorable().check(replace(history, restored=RestoredRead("x")), 0).verdict == Verdict.UNKNOWN
 
 
-def test_an_instant_before_the_first_acknowledgement_proves_nothing() -> None:
+def test_a_target_time_before_the_first_acknowledgement_is_invalid() -> None:
     assert Restorable().check(restored([], instant=0.0), 0).verdict == Verdict.INVALID

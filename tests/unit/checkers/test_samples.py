@@ -1,5 +1,7 @@
-"""The verdicts of others on their own histories. The samples are read from outside: $OUTLAST_SAMPLES, or
-shared/samples beside the repository or above it."""
+"""Other checkers' sample histories get the verdicts that their authors expect.
+
+The samples are read from $OUTLAST_SAMPLES, or from shared/samples beside the repository or above it.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("name", "format", "model", "verdict"), CASES)
-def test_verdict_is_that_of_its_authors(name: str, format: str, model: str, verdict: str) -> None:
+def test_each_sample_gets_the_verdict_that_its_authors_expect(
+    name: str, format: str, model: str, verdict: str
+) -> None:
     assert SAMPLES is not None
     history = read_history(SAMPLES / name, format)
     (finding,) = judge(history, model, deadline=deadline_ns(30))

@@ -1,4 +1,4 @@
-"""What a cluster serves between faults, and who came to lead."""
+"""Throughput and success rate between faults, and leader changes."""
 
 from __future__ import annotations
 
@@ -28,19 +28,19 @@ def struck(*, refused_at: float | None = None) -> History:
     return Story(rows, faults=[healed], end=10).history()
 
 
-def test_throughput_is_measured_between_faults_until_acks_have_come_again() -> None:
+def test_throughput_excludes_faults_and_the_recovery_from_them() -> None:
     found = Throughput("append", 9).check(struck(), 0)
     assert found.verdict == Verdict.PASS
     assert found.value == pytest.approx(10, abs=0.5)
     assert Throughput("append", 12).check(struck(), 0).verdict == Verdict.FAIL
 
 
-def test_throughput_that_no_time_was_left_for_is_unknown() -> None:
+def test_throughput_is_unknown_without_a_fault_free_period() -> None:
     history = Story(steady(0, 10), faults=[fault(1)], end=10).history()
     assert Throughput("append", 1).check(history, 0).verdict == Verdict.UNKNOWN
 
 
-def test_an_op_refused_in_a_fault_is_no_failure_between_faults_and_one_refused_after_is() -> None:
+def test_the_success_rate_ignores_failures_during_a_fault_but_not_after_it() -> None:
     assert Success("append", 1.0).check(struck(refused_at=4), 0).verdict == Verdict.PASS
     found = Success("append", 1.0).check(struck(refused_at=9), 0)
     assert found.verdict == Verdict.FAIL
@@ -54,19 +54,19 @@ def led(*leaders: tuple[float, str, int], end: float = 10) -> History:
     return Story(rows, faults=[fault(2)], observations=watched, end=end).history()
 
 
-def test_a_change_of_leader_is_shown_with_who_came_after_whom() -> None:
+def test_a_leader_change_names_the_old_and_the_new_leader() -> None:
     found = LeaderChanges(1, 5).check(led((0, "n1", 1), (4, "n2", 2)), 0)
     assert (found.verdict, found.value) == (Verdict.PASS, 1)
     assert found.evidence[0].message == "n2 took over from n1 at 4.0 s"
 
 
-def test_a_primary_that_only_came_back_is_no_failover() -> None:
+def test_a_restarted_primary_is_not_a_leader_change() -> None:
     history = led((0, "n1", 1), (4, "n1", 2))
     assert LeaderChanges(1, 5).check(history, 0).verdict == Verdict.FAIL
 
 
 @pytest.mark.parametrize(("mode", "verdict"), [("automatic", Verdict.INVALID), ("manual", Verdict.FAIL)])
-def test_a_failover_that_is_turned_off_need_not_be_waited_for(mode: str, verdict: Verdict) -> None:
+def test_a_short_run_without_a_leader_change_fails_if_failover_is_manual(mode: str, verdict: Verdict) -> None:
     spec = load_cluster("repmgr", [f"repmgr.failover={mode}"])
     drill = {"name": "x", "route": "libpq", "workload": {"append": {}}, "duration": 10}
     stated = stored_drill({**drill, "checks": {"leader_changes": 1}}, "x")
@@ -75,18 +75,18 @@ def test_a_failover_that_is_turned_off_need_not_be_waited_for(mode: str, verdict
     assert checker.check(led((0, "n1", 1)), 0).verdict == verdict
 
 
-def test_a_load_too_short_for_a_failover_proves_nothing_of_one() -> None:
+def test_a_workload_too_short_for_a_failover_is_invalid() -> None:
     found = LeaderChanges(1, 30).check(led((0, "n1", 1)), 0)
     assert found.verdict == Verdict.INVALID
     assert "the workload ended 8.0 s after the first fault, but a failover may take 30 s" in found.summary
 
 
-def test_no_failover_is_owed_after_a_fault_that_did_not_take_effect() -> None:
+def test_a_fault_without_effect_makes_the_leader_check_invalid() -> None:
     history = replace(led((0, "n1", 1)), faults=(replace(fault(2), effective=False),))
     assert LeaderChanges(1, 5).check(history, 0).verdict == Verdict.INVALID
 
 
-def test_a_limit_of_no_changes_fails_on_one_however_short_the_load() -> None:
+def test_a_limit_of_zero_fails_on_any_leader_change_even_in_a_short_run() -> None:
     found = LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n2", 2)), 0)
     assert (found.verdict, found.margin) == (Verdict.FAIL, -1)
     assert found.summary == "1 leader change, expected none"

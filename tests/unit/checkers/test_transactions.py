@@ -1,4 +1,4 @@
-"""Cycles are named as brute force names them, correct stores are spared, levels follow the table."""
+"""Cycles agree with brute force, correct histories pass, and isolation levels follow their table."""
 
 from __future__ import annotations
 
@@ -155,7 +155,7 @@ def test_random_graphs_have_the_cycles_of_brute_force(seed: int) -> None:
 
 @settings(max_examples=CLEAN, deadline=None)
 @given(st.integers(0, 2**32), st.booleans())
-def test_serial_store_is_never_accused(seed: int, lists: bool) -> None:
+def test_serial_histories_have_no_anomalies(seed: int, lists: bool) -> None:
     rng = random.Random(seed)
     ops = serial_history(
         rng.randint(1, 40),
@@ -169,13 +169,13 @@ def test_serial_store_is_never_accused(seed: int, lists: bool) -> None:
     assert (finding.verdict, finding.anomalies) == ("pass", {})
 
 
-def test_columnar_store_is_never_accused() -> None:
+def test_a_large_generated_list_append_history_has_no_anomalies() -> None:
     assert ListAppend().judge(list_append_history(5_000), deadline_ns(20)).anomalies == {}
 
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(0, 2**32))
-def test_relays_connect_all_pairs_but_nothing_to_itself(seed: int) -> None:
+def test_add_all_pairs_connects_every_pair_without_self_loops(seed: int) -> None:
     rng = random.Random(seed)
     src = [rng.randrange(12) for _ in range(rng.randint(1, 12))]
     dst = sorted(rng.sample(range(12), rng.randint(1, 12)))
@@ -187,7 +187,7 @@ def test_relays_connect_all_pairs_but_nothing_to_itself(seed: int) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(st.integers(0, 2**32))
-def test_barriers_order_exactly_what_real_time_orders(seed: int) -> None:
+def test_real_time_edges_match_the_real_time_order_exactly(seed: int) -> None:
     txns = transactions(serial_history(12, lists=True, seed=seed), lists=True)
     builder = GraphBuilder(len(txns))
     add_real_time(builder, txns)
@@ -240,7 +240,9 @@ def test_each_level_proscribes_what_weaker_ones_do() -> None:
         ("lost-update", ("strong-session-read-committed",)),
     ],
 )
-def test_strongest_level_left(anomaly: str, holds: tuple[str, ...]) -> None:
+def test_the_strongest_level_that_still_holds_follows_from_the_anomaly(
+    anomaly: str, holds: tuple[str, ...]
+) -> None:
     assert strongest([anomaly]) == holds
     assert "strict-serializable" in ruled_out([anomaly])
 
@@ -289,7 +291,7 @@ def test_elements_may_be_any_integers() -> None:
     assert f"append of {high}" in finding.evidence[0].message
 
 
-def test_many_appends_that_nobody_read_stay_linear() -> None:
+def test_the_graph_grows_linearly_with_unread_appends() -> None:
     n, readers = 200_000, 300
     total = readers + n
     at = np.arange(total)
@@ -314,7 +316,7 @@ def test_many_appends_that_nobody_read_stay_linear() -> None:
     assert ListAppend().judge(many, deadline_ns(30)).verdict == "pass"
 
 
-def test_one_value_written_twice_is_no_verdict() -> None:
+def test_a_value_written_twice_gives_unknown() -> None:
     for checker, f in ((ListAppend(), "append"), (RwRegister(), "w")):
         ops = sketch(f'0 does txn [["{f}","x",1]]\n1 does txn [["{f}","x",1]]')
         finding = checker.check(History(ops), deadline_ns(5))

@@ -38,7 +38,7 @@ def test_a_gap_is_found_and_nothing_else(model: str, text: str, found: dict[str,
     assert bool(finding.evidence) == bool(found)
 
 
-def test_reads_that_are_none_are_refused() -> None:
+def test_malformed_reads_are_rejected() -> None:
     with pytest.raises(HistoryError, match="op 0: expected a read of"):
         judge(History(sketch("0 does read 3")), "sequential")
     with pytest.raises(HistoryError, match="op 0: expected a list, got '3'"):

@@ -1,4 +1,4 @@
-"""The table of commands and what asking for one costs."""
+"""The command table is complete, and a command imports only what it needs."""
 
 from __future__ import annotations
 

@@ -75,7 +75,9 @@ def test_an_option_is_set_by_a_variable_or_the_configuration_file(
         assert words in capsys.readouterr().err
 
 
-def test_quiet_leaves_errors_and_json_is_a_document_a_line(capsys: pytest.CaptureFixture[str]) -> None:
+def test_quiet_keeps_errors_and_json_logs_have_one_document_per_line(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert run(["-q", "--log-format", "json", "status", "--lab", "nosuch"]) == 64
     lines = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
     assert [line["level"] for line in lines] == ["error", "hint"]

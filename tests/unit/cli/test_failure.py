@@ -1,4 +1,4 @@
-"""What a command that can't do its work says to programs: one document on stdout, whatever stopped it."""
+"""With ``--json``, a command that fails prints one error document on stdout."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ FIELDS = {"kind", "message", "file", "key", "line", "hint"}
 
 
 @pytest.mark.parametrize("command", sorted(COMMANDS))
-def test_bad_usage_of_every_command_is_a_document_with_json(
+def test_bad_usage_with_json_prints_an_error_document_for_every_command(
     command: str, capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
@@ -35,13 +35,13 @@ def test_bad_usage_of_every_command_is_a_document_with_json(
         ["-At", "--node=n1", "--lab", "l", "--", "-c", "select 1"],
     ],
 )
-def test_our_options_stand_before_among_or_after_the_words_of_psql(words: list[str]) -> None:
+def test_outlast_options_may_come_before_among_or_after_psql_arguments(words: list[str]) -> None:
     context = psql.make_context("psql", words)
     assert (context.params["node"], context.params["lab"]) == ("n1", "l")
     assert list(context.params["arguments"]) == ["-At", "-c", "select 1"]
 
 
-def test_what_stands_after_two_dashes_is_the_programs(capsys: pytest.CaptureFixture[str]) -> None:
+def test_arguments_after_two_dashes_go_to_the_program(capsys: pytest.CaptureFixture[str]) -> None:
     context = psql.make_context("psql", ["--", "-v", "ON_ERROR_STOP=1", "--json", "--lab", "x"])
     assert list(context.params["arguments"]) == ["-v", "ON_ERROR_STOP=1", "--json", "--lab", "x"]
     assert (context.params["as_json"], context.params["lab"]) == (False, None)
@@ -50,7 +50,7 @@ def test_what_stands_after_two_dashes_is_the_programs(capsys: pytest.CaptureFixt
     assert (said.out, "Traceback" in said.err) == ("", False)
 
 
-def test_an_interrupted_command_claims_no_removal_and_says_where_to_look(
+def test_an_interrupted_command_exits_130_and_suggests_heal(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     @click.command()

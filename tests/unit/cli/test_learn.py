@@ -1,4 +1,4 @@
-"""The lessons: every command in them can be given, and each question has its answer."""
+"""Every lesson has valid commands and a correct answer."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from usage import check_command
 from outlast.cli.tools.learn import lessons
 
 
-def test_each_lesson_runs_commands_that_there_are_and_has_an_answer() -> None:
+def test_each_lesson_has_valid_commands_and_a_correct_answer() -> None:
     known = lessons()
     assert len(known) == 5
     for lesson in known:
@@ -19,7 +19,7 @@ def test_each_lesson_runs_commands_that_there_are_and_has_an_answer() -> None:
         check_command(shlex.split(lesson["next"])[1:])
 
 
-def test_without_a_number_they_are_listed_and_a_wrong_one_is_refused() -> None:
+def test_learn_lists_the_lessons_and_rejects_an_unknown_number() -> None:
     listed = outlast("learn")
     assert listed.code == 0
     assert all(lesson["title"] in listed.out for lesson in lessons())

@@ -1,4 +1,4 @@
-"""What a terminal shows of a lab: short, plain where nothing can be overwritten, new words only for news."""
+"""The terminal view of a lab. Without a terminal, it prints a line only when something changes."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def drawn(body: Any) -> str:
     return out.getvalue()
 
 
-def test_a_sparkline_is_as_high_as_its_highest_and_shows_silence() -> None:
+def test_a_sparkline_scales_to_its_maximum_and_marks_zeros() -> None:
     assert sparkline([]) == ""
     assert sparkline([0.0, 0.0]) == "··"
     assert sparkline([100.0, 50.0, 0.0, 1.0]) == "█▅·▁"
@@ -66,7 +66,7 @@ async def test_a_run_shows_throughput_outage_and_faults(tmp_path: Path) -> None:
     assert words == "n1 primary running; power: load, NO COMMITS; faults: net_delay on n1"
 
 
-async def test_figures_alone_are_no_news(tmp_path: Path) -> None:
+async def test_new_figures_alone_do_not_count_as_a_change(tmp_path: Path) -> None:
     watched = Watched(FakeCluster(tmp_path))  # type: ignore[arg-type]
     live(tmp_path)
     _, _, before = await watched.look()
@@ -80,7 +80,7 @@ async def test_a_run_that_has_ended_is_not_shown(tmp_path: Path) -> None:
     assert "acks" not in drawn((await watched.look())[1])
 
 
-async def test_where_nothing_is_overwritten_there_is_one_line_a_change(
+async def test_without_a_terminal_each_change_prints_one_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     cluster = FakeCluster(tmp_path)

@@ -1,4 +1,4 @@
-"""A file whose words mean nothing is refused before anything is made."""
+"""An invalid drill or cluster is rejected before anything is created."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ DRILL = "duration: 3s\nworkload: {append: {}}\n"
         (DRILL + "cluster: {sync: none}\n", "must be one of off, on, strict, quorum"),
     ],
 )
-def test_a_drill_that_means_nothing_makes_nothing(
+def test_an_invalid_drill_is_rejected_before_a_lab_is_created(
     text: str, words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "drill.yaml"
@@ -69,13 +69,13 @@ def test_a_cluster_that_no_machine_can_run_is_refused(
     assert list(labs_folder().iterdir()) == []
 
 
-def test_an_empty_name_is_no_name(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_empty_lab_name_is_rejected(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["up", "--name", ""]) == USAGE
     assert "invalid lab name" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("name", drill_names())
-def test_every_drill_that_comes_along_means_something(name: str) -> None:
+def test_every_shipped_drill_can_be_planned(name: str) -> None:
     plan_drill(load_drill(name), None)
 
 

@@ -1,4 +1,4 @@
-"""The nodes of a cluster as a table: what each standby lags by, and no column that says nothing."""
+"""The table of nodes shows each standby's lag, and has no empty columns."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ STANDBY = NodeView(
 )
 
 
-def test_a_standbys_lags_and_slot_are_told() -> None:
+def test_a_standbys_lags_and_slot_are_shown() -> None:
     rows = node_rows([PRIMARY, STANDBY, replace(STANDBY, name="n3", flush_lag_s=None, slot_active=False)])
     columns = dict(zip(rows[0], zip(*rows[1:], strict=True), strict=True))
     assert columns["lag"] == ("", "8,192 B", "8,192 B")
@@ -34,5 +34,5 @@ def test_a_standbys_lags_and_slot_are_told() -> None:
     assert columns["slot"] == ("", "active", "inactive")
 
 
-def test_a_column_that_says_nothing_is_left_out() -> None:
+def test_an_empty_column_is_left_out() -> None:
     assert node_rows([PRIMARY])[0] == ("node", "role", "state", "timeline", "address")

@@ -1,4 +1,4 @@
-"""What a stranger types and pipes in ends in one line that says what is wrong: never in our own fault."""
+"""Odd arguments and input give a clear error, never an internal one."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ EXAMPLE = Path(__file__).parents[3] / "examples" / "pgbalancer_cluster_simple.js
     ],
     ids=lambda words: " ".join(words)[:40],
 )
-def test_odd_words_are_bad_usage_and_make_nothing(
+def test_invalid_arguments_are_usage_errors_and_create_no_lab(
     words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -79,12 +79,12 @@ def test_a_deeply_nested_history_is_refused_with_its_line(
     assert "deep.edn:2: values are nested more than 100 levels deep" in capsys.readouterr().err
 
 
-def test_a_load_program_that_is_not_there_is_named(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_missing_load_program_is_named(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["load", "command", "--", "no-such-program"]) == USAGE
     assert "program not found: no-such-program" in capsys.readouterr().err
 
 
-def test_a_folder_that_is_closed_to_us_is_no_fault_of_ours(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_permission_error_on_a_path_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     class Closed:
         def main(self, *_: object, **__: object) -> None:
             raise PermissionError(errno.EACCES, "Permission denied", "/closed/x")
@@ -98,7 +98,7 @@ def test_a_folder_that_is_closed_to_us_is_no_fault_of_ours(capsys: pytest.Captur
     assert run([], Broken()) == OUR_FAULT  # type: ignore[arg-type]
 
 
-def test_a_balancer_file_is_worked_on_where_it_cannot_be_remembered(
+def test_a_balancer_command_works_even_if_its_config_path_cannot_be_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
@@ -129,7 +129,7 @@ def test_a_pinned_port_in_use_is_refused_before_anything_is_made() -> None:
         ("outlast --help | true", READER_GONE),
     ],
 )
-def test_closed_streams_end_as_anything_else_does(line: str, code: int, tmp_path: Path) -> None:
+def test_closed_standard_streams_give_a_clean_exit(line: str, code: int, tmp_path: Path) -> None:
     script = f"set -o pipefail; outlast() {{ '{sys.executable}' -m outlast.cli.main \"$@\"; }}; {line}"
     done = subprocess.run(
         ["bash", "-c", script],
@@ -141,7 +141,7 @@ def test_closed_streams_end_as_anything_else_does(line: str, code: int, tmp_path
     assert (done.returncode, done.stderr) == (code, "")
 
 
-def test_two_removals_of_one_folder_at_once_both_end_well(tmp_path: Path) -> None:
+def test_concurrent_removals_of_one_directory_all_succeed(tmp_path: Path) -> None:
     folder = tmp_path / "lab"
     for number in range(40):
         (folder / str(number)).mkdir(parents=True)
@@ -157,7 +157,7 @@ class _Followers:
     """A cluster without PostgreSQL servers, as raftlog's and etcd's are."""
 
 
-async def test_a_follower_of_a_consensus_group_is_no_stalled_standby() -> None:
+async def test_a_consensus_follower_is_not_reported_as_a_stalled_standby() -> None:
     now = NodeView("n2", Role.STANDBY, "172.28.0.12", 9092, None, "follower", True)
     view = ClusterView(True, "n1", (now,))
     assert await cluster_checks.standbys_answer(_Followers(), view) == []  # type: ignore[arg-type]
@@ -180,7 +180,7 @@ def _never(_path: Path) -> None:
     ],
     ids=range(7),
 )
-def test_raftlog_refuses_odd_words_in_a_line(
+def test_raftlog_rejects_invalid_arguments(
     words: list[str],
     make: Callable[[Path], object],
     tmp_path: Path,

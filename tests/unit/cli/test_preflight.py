@@ -113,7 +113,7 @@ def test_both_commands_refuse_with_the_same_message(entry: str, more: str, words
         "action: failover, on: pg-node-3, params: {to: pg-node-3}",
     ],
 )
-def test_what_can_be_done_is_valid(entry: str) -> None:
+def test_valid_timeline_entries_pass_validation(entry: str) -> None:
     assert outlast_in_process("validate", write(entry)).code == 0
 
 
@@ -150,7 +150,7 @@ def test_a_suite_whose_only_drill_the_system_cannot_run_is_refused() -> None:
     [(kind.name, param.name) for kind in faults() for param in kind.params if type(param.default) is not str],
 )
 @pytest.mark.parametrize("value", ["much", [1], float("nan"), -1e12])
-def test_no_parameter_takes_nonsense(name: str, param: str, value: object) -> None:
+def test_every_non_string_parameter_rejects_invalid_values(name: str, param: str, value: object) -> None:
     assert refused(name, param, value)
 
 
@@ -238,7 +238,7 @@ def test_an_html_report_that_cannot_be_written_is_refused(arguments: str, messag
 
 @pytest.mark.parametrize("option", ["--html", "--junit"])
 @pytest.mark.parametrize("command", ["drill primary-power-off", "assess patroni"])
-def test_a_report_never_replaces_a_file_that_is_no_report(command: str, option: str) -> None:
+def test_a_report_never_overwrites_another_kind_of_file(command: str, option: str) -> None:
     Path("app.py").write_text("print(1)\n")
     done = outlast_in_process(*command.split(), option, "app.py")
     assert (done.code, Path("app.py").read_text()) == (USAGE, "print(1)\n")

@@ -27,7 +27,7 @@ def errors(kind: str, document: object) -> list[str]:
 
 
 @pytest.mark.parametrize("kind", FILES)
-def test_every_file_that_we_ship_is_as_its_schema_says(kind: str) -> None:
+def test_every_shipped_file_matches_its_schema(kind: str) -> None:
     assert len(FILES[kind]) > 5
     for file in FILES[kind]:
         document: Any = YAML(typ="safe", pure=True).load(file.read_text())
@@ -45,5 +45,5 @@ def test_every_file_that_we_ship_is_as_its_schema_says(kind: str) -> None:
         ("drill", {"workload": {"apend": {"clients": 8}}}, "apend"),
     ],
 )
-def test_a_mistake_is_shown(kind: str, document: object, words: str) -> None:
+def test_the_schema_reports_a_mistake(kind: str, document: object, words: str) -> None:
     assert words in " ".join(errors(kind, document))

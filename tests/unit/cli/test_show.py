@@ -119,7 +119,7 @@ def test_a_wrong_or_ambiguous_name_is_refused(arguments: str, expected: str) -> 
     assert expected in " ".join(done.err.split())
 
 
-def test_every_limit_says_which_way_it_points() -> None:
+def test_every_limit_states_its_direction() -> None:
     listed = {row["name"]: row for row in outlast("ls", "checks", "--json").json["checks"]}
     schema = outlast("export", "schema", "drill").json["properties"]["checks"]["properties"]
     assert listed["leader_changes"]["meaning"] == "at least N; 0 allows none"

@@ -1,4 +1,4 @@
-"""The managers' own words: other names of our commands, and logs that are followed."""
+"""Command aliases from the cluster managers, and following logs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.errors import UnavailableError
 
 
 @pytest.mark.parametrize(("alias", "name"), ALIASES.items())
-def test_an_alias_is_the_command_and_stands_beside_it_in_the_list(alias: str, name: str) -> None:
+def test_an_alias_resolves_to_its_command_and_is_listed_beside_it(alias: str, name: str) -> None:
     context = outlast_command.context_class(outlast_command)
     assert alias not in COMMANDS
     assert outlast_command.get_command(context, alias) is outlast_command.get_command(context, name)
@@ -24,7 +24,7 @@ def test_an_alias_is_the_command_and_stands_beside_it_in_the_list(alias: str, na
     assert re.search(rf" {name} ([^(),]+(, [^(),]+)? )?\(or: [a-z, -]*{alias}[a-z, -]*\)", shown)
 
 
-async def test_a_system_without_a_pause_says_what_it_has_instead() -> None:
+async def test_a_system_that_cannot_pause_suggests_maintenance_mode() -> None:
     class Maintained:
         spec = SimpleNamespace(system="pg_auto_failover")
 
@@ -39,7 +39,7 @@ async def test_a_system_without_a_pause_says_what_it_has_instead() -> None:
     assert refused.value.hint is not None and "maintenance NODE on" in refused.value.hint
 
 
-def test_a_followed_log_gives_whole_lines_once_and_begins_anew_when_it_was_cut(tmp_path: Path) -> None:
+def test_a_followed_log_yields_complete_lines_once_and_restarts_after_truncation(tmp_path: Path) -> None:
     log = tmp_path / "log"
     log.write_text("old\n")
     followed = FollowedFile(log, log.stat().st_size)
@@ -56,7 +56,7 @@ def test_a_followed_log_gives_whole_lines_once_and_begins_anew_when_it_was_cut(t
     assert followed.new_lines() == []
 
 
-def test_logs_are_followed_to_the_file_that_a_server_turns_to(
+def test_following_logs_switches_to_the_servers_new_log_file(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """As with logging_collector, which begins a new file: that one is read from its start."""

@@ -1,4 +1,4 @@
-"""Clusters that are not ours: what is written down of them, and what nobody has allowed."""
+"""Attached clusters: their files, their permissions, and discovery through Patroni."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ async def patroni(answers: Mapping[str, object]) -> AsyncIterator[tuple[str, lis
         yield f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}", heard
 
 
-def test_the_file_that_a_person_mends_says_the_same_again(tmp_path: Path) -> None:
+def test_the_file_round_trips_and_is_never_overwritten(tmp_path: Path) -> None:
     path = tmp_path / "staging.yaml"
     write_file(path, SPEC)
     assert read_file(path) == SPEC
@@ -102,7 +102,7 @@ def test_the_file_that_a_person_mends_says_the_same_again(tmp_path: Path) -> Non
         ),
     ],
 )
-def test_what_makes_no_sense_in_the_file_is_named_with_its_line(
+def test_an_invalid_file_is_rejected_without_leaking_a_password(
     tmp_path: Path, line: str, words: str
 ) -> None:
     path = tmp_path / "x.yaml"
@@ -112,7 +112,7 @@ def test_what_makes_no_sense_in_the_file_is_named_with_its_line(
     assert "secret" not in told.value.message
 
 
-async def test_nothing_is_done_that_nobody_has_allowed(
+async def test_every_action_needs_an_explicit_permission(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
@@ -136,7 +136,7 @@ async def test_nothing_is_done_that_nobody_has_allowed(
     assert lookup.labs() == ()
 
 
-async def test_where_no_server_answers_nothing_is_written_down(
+async def test_nothing_is_recorded_if_no_server_responds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
@@ -146,7 +146,7 @@ async def test_where_no_server_answers_nothing_is_written_down(
     assert lookup.labs() == ()
 
 
-async def test_patroni_tells_names_places_and_how_long_it_may_take() -> None:
+async def test_discovery_reads_names_addresses_and_the_expected_outage_from_patroni() -> None:
     async with patroni(ANSWERS) as (url, _heard):
         found = await discover([url], None)
     assert (found.name, found.manager, found.outage_s) == ("orders", "patroni", 45.0)
@@ -170,7 +170,7 @@ async def test_patroni_tells_names_places_and_how_long_it_may_take() -> None:
         ({"synchronous_mode": False}, "unknown", None),  # synchronous_standby_names may be set by hand
     ],
 )
-async def test_patroni_tells_the_mode_when_no_server_does(
+async def test_the_sync_mode_comes_from_patroni_when_no_server_responds(
     config: dict[str, object], mode: str, standbys: int | None
 ) -> None:
     async with patroni({**ANSWERS, "/config": config}) as (url, _heard):
@@ -179,7 +179,7 @@ async def test_patroni_tells_the_mode_when_no_server_does(
     assert (reading.mode, reading.standbys) == (mode, standbys)
 
 
-async def test_a_switchover_is_asked_for_by_the_names_that_patroni_knows() -> None:
+async def test_a_switchover_request_uses_patronis_member_names() -> None:
     async with patroni(ANSWERS) as (url, heard):
         manager = PatroniManager({"db2-example": url}, "77")
         led = await manager.leadership()
@@ -188,7 +188,7 @@ async def test_a_switchover_is_asked_for_by_the_names_that_patroni_knows() -> No
     assert json.loads(heard[-1]) == {"leader": "db1.example", "candidate": "db2.example"}
 
 
-async def test_a_patroni_of_another_cluster_hears_of_no_switchover() -> None:
+async def test_no_switchover_is_sent_to_a_patroni_of_another_cluster() -> None:
     """Behind forwarded ports, the addresses that Patroni tells may be somebody else's machines from here."""
     async with patroni(ANSWERS) as (url, heard):
         manager = PatroniManager({"db1-example": url}, "78")
@@ -216,7 +216,7 @@ def test_only_a_manager_that_can_switch_over_may_be_named(tmp_path: Path, manage
         read_file(tmp_path / "c.yaml")
 
 
-async def test_what_is_no_patroni_is_said_to_be_none() -> None:
+async def test_discovery_fails_on_an_endpoint_that_is_not_patroni() -> None:
     async with patroni({path: {} for path in ANSWERS}) as (url, _heard):
         with pytest.raises(ClusterError, match="lists no cluster members"):
             await discover([url], None)

@@ -1,4 +1,4 @@
-"""The doctor's three answers: well, ill, could not look."""
+"""The doctor's three results: OK, bad, and unseen (the check could not run)."""
 
 from __future__ import annotations
 
@@ -64,12 +64,12 @@ async def states(cluster: _Servers, check: str) -> list[CheckState]:
 
 
 @pytest.mark.parametrize("check", ["replication", "same data"])
-async def test_without_a_primary_nobody_can_say_who_follows_or_holds_the_same(check: str) -> None:
+async def test_replication_and_data_checks_are_unseen_without_a_primary(check: str) -> None:
     view = ClusterView(False, None, (node("n1", Role.STANDBY), node("n2", Role.STANDBY)))
     assert await states(_Servers(view), check) == [CheckState.UNSEEN]
 
 
-async def test_a_standby_that_does_not_answer_was_not_looked_at() -> None:
+async def test_replication_is_unseen_if_a_standby_does_not_respond() -> None:
     view = ClusterView(False, "n1", (node("n1", Role.PRIMARY), node("n2", Role.STANDBY, lsn=None)))
     assert await states(_Servers(view), "replication") == [CheckState.UNSEEN]
     view = ClusterView(True, "n1", (node("n1", Role.PRIMARY), node("n2", Role.STANDBY)))
@@ -80,14 +80,14 @@ async def test_a_standby_that_does_not_answer_was_not_looked_at() -> None:
     ("state", "answer"),
     [("unknown", CheckState.UNSEEN), ("not known", CheckState.UNSEEN), ("stopped", CheckState.BAD)],
 )
-async def test_a_state_that_is_not_known_is_no_standby_that_does_not_stream(
+async def test_a_standby_in_an_unknown_state_is_unseen_and_a_stopped_one_is_bad(
     state: str, answer: CheckState
 ) -> None:
     view = ClusterView(True, "n1", (node("n1", Role.PRIMARY), node("n2", Role.STANDBY, state=state)))
     assert await states(_Servers(view, answers=True), "replication") == [answer]
 
 
-async def test_an_examination_that_fails_has_found_nothing_well(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_check_that_crashes_does_not_count_as_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
     async def fails(_cluster: object, _view: object) -> list[Any]:
         raise OSError("no route to host")
 
@@ -98,7 +98,7 @@ async def test_an_examination_that_fails_has_found_nothing_well(monkeypatch: pyt
     assert is_well([Diagnosis("archive", CheckState.OK, "nothing is wrong")])
 
 
-async def test_dashboards_are_not_well_while_prometheus_is_off() -> None:
+async def test_the_dashboard_check_fails_while_prometheus_is_off() -> None:
     service = ServiceSpec(name="prometheus", kind="prometheus")
     lab = SimpleNamespace(hosts={"prometheus": SimpleNamespace(is_on=False)})
     cluster: Any = SimpleNamespace(spec=SimpleNamespace(services=(service,)), lab=lab)
@@ -117,7 +117,7 @@ async def test_dashboards_are_not_well_while_prometheus_is_off() -> None:
         ("win32", "10", CheckState.BAD, "Windows"),
     ],
 )
-def test_it_says_what_works_on_this_kind_of_machine(
+def test_the_platform_check_tells_supported_from_unsupported_systems(
     system: str, kernel: str, state: CheckState, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.platform", system)
@@ -137,10 +137,10 @@ def test_it_says_what_works_on_this_kind_of_machine(
         ("raftlog", ("same data", "archive")),
     ],
 )
-def test_a_system_has_the_rows_that_are_checked_on_it(system, absent) -> None:
+def test_a_system_gets_only_the_checks_that_apply_to_it(system, absent) -> None:
     rows = list(cluster_checks.examinations(with_monitoring(load_cluster(system))))
     assert rows == [row for row in cluster_checks.EXAMINATIONS if row not in absent]
 
 
-def test_prometheus_brings_the_examination_of_dashboards() -> None:
+def test_monitoring_adds_the_dashboard_check() -> None:
     assert cluster_checks.examinations(with_monitoring(load_cluster("etcd")))["dashboard empty"] is dashboards

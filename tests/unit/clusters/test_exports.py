@@ -1,4 +1,4 @@
-"""A cluster's files say what the lab runs with, hold no password, and come back as the same cluster."""
+"""Exported files match the lab's configuration, hold no password, and import as the same cluster."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_pgpool_s_file_comes_back_as_the_same_settings(tmp_path: Path) -> None:
     ) | pgpool.own_parameters(spec)
 
 
-def test_patroni_reads_the_words_that_the_lab_gives_it() -> None:
+def test_patronis_yaml_parser_reads_the_exported_values_correctly() -> None:
     """Patroni's parser is one of YAML 1.1, in which on and off are true and false."""
     spec = CLUSTERS["plain"]
     text = config_files(spec)["pg-node-1.patroni.yml"]
@@ -109,6 +109,6 @@ def test_no_file_holds_a_password() -> None:
             assert "password:" not in text and "password =" not in text
 
 
-def test_a_cluster_without_such_files_is_refused_with_what_has_them() -> None:
+def test_export_is_refused_for_a_system_without_configuration_files() -> None:
     with pytest.raises(UnavailableError, match="streaming has no configuration files"):
         config_files(load_cluster("streaming"))

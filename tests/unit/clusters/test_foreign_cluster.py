@@ -1,4 +1,4 @@
-"""What the words of servers amount to: the price of a failover and its reason, without a server."""
+"""The data that a failover would lose, and why, computed from samples of servers."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def loss_of(found: Survey) -> tuple[bool, str]:
     return loss.acked_safe, loss.why
 
 
-def test_asynchronous_standbys_cost_what_they_lack_and_the_nearest_is_best() -> None:
+def test_asynchronous_standbys_are_ranked_by_the_data_that_they_would_lose() -> None:
     found = failovers([primary(standby("far", MIB, lag_s=2.0), standby("near", 1024))], 2048.0)
     assert [(one.to, one.bytes, one.seconds, one.acked_safe) for one in found] == [
         ("near", 1024, 0.5, False),
@@ -59,7 +59,7 @@ def test_asynchronous_standbys_cost_what_they_lack_and_the_nearest_is_best() -> 
     assert "replication is asynchronous" in found[0].why
 
 
-def test_a_synchronous_standby_costs_nothing_acknowledged() -> None:
+def test_a_failover_to_a_synchronous_standby_is_safe() -> None:
     safe, why = loss_of(primary(standby("a", 10, "sync"), synchronous_standby_names="a"))
     assert safe
     assert "has every acknowledged commit" in why
@@ -90,23 +90,23 @@ def test_a_synchronous_standby_costs_nothing_acknowledged() -> None:
         (primary(replace(standby("a"), state="catchup")), "catchup"),
     ],
 )
-def test_a_failover_that_may_lose_says_why(found: Survey, words: str) -> None:
+def test_an_unsafe_failover_gives_its_reason(found: Survey, words: str) -> None:
     safe, why = loss_of(found)
     assert not safe
     assert words in why
 
 
-def test_every_standby_of_a_quorum_that_all_must_answer_is_safe() -> None:
+def test_a_failover_is_safe_if_the_quorum_needs_every_standby() -> None:
     both = (standby("a", 0, "quorum"), standby("b", 0, "quorum"))
     assert loss_of(primary(*both, synchronous_standby_names="ANY 2 (a, b)"))[0]
 
 
-def test_the_worse_of_two_looks_counts() -> None:
+def test_the_worst_lag_among_the_samples_counts() -> None:
     looks = [primary(standby("a", 0)), primary(standby("a", 4096)), primary(standby("a", 16))]
     assert failovers(looks, None)[0].bytes == 4096
 
 
-def test_no_standby_no_primary_and_two_primaries_are_told() -> None:
+def test_no_standby_no_primary_and_two_primaries_are_reported() -> None:
     alone = describe(("a:1",), [ServerSighting("a", 1, primary())], None)
     assert (alone.ready, alone.failover.to) == (True, None)
     assert "restore from backup" in alone.failover.why
@@ -154,7 +154,7 @@ def test_a_standby_that_does_not_answer_is_shown_as_its_primary_sees_it() -> Non
         (replace(primary(), sees_all=False), "pg_monitor"),
     ],
 )
-def test_trouble_to_come_is_remarked(found: Survey, words: str) -> None:
+def test_risky_settings_get_a_remark(found: Survey, words: str) -> None:
     assert any(
         words in remark for remark in describe(("a:1",), [ServerSighting("a", 1, found)], None).remarks
     )

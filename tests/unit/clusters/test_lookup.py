@@ -16,7 +16,7 @@ def record_lab(name: str, *, released: bool) -> None:
     (lookup.lab_folder(name) / STATE_NAME).write_text(json.dumps({"released": released}))
 
 
-def test_the_labs_of_drills_do_not_hide_a_persons_own() -> None:
+def test_the_users_lab_is_preferred_to_a_drills_lab() -> None:
     record_lab("drill", released=False)
     assert lookup.the_lab(None) == "drill"
     record_lab("mine", released=True)

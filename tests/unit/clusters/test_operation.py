@@ -16,7 +16,7 @@ def test_the_next_node_takes_the_next_number() -> None:
     assert next_name(ClusterSpec(nodes=("a", "b"))) == "pg-node-1"  # type: ignore[arg-type]
 
 
-def test_a_node_more_keeps_every_address_and_one_less_its_ports() -> None:
+def test_adding_a_node_keeps_every_address_and_removing_it_restores_the_spec() -> None:
     spec = load_cluster("six-node")
     more = with_node(spec, NodeSpec(name="pg-node-7", address="172.28.0.99", port=7000))
     assert [node.address for node in more.nodes[:6]] == [node.address for node in spec.nodes]
@@ -24,7 +24,7 @@ def test_a_node_more_keeps_every_address_and_one_less_its_ports() -> None:
     assert without_node(more, "pg-node-7", "pg-node-1") == spec
 
 
-def test_when_the_first_primary_leaves_the_present_one_starts_as_primary() -> None:
+def test_the_current_primary_becomes_the_initial_one_when_that_is_removed() -> None:
     left = without_node(load_cluster("patroni"), "pg-node-1", "pg-node-3")
     assert left.primary().name == "pg-node-3"
 

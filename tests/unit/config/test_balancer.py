@@ -84,7 +84,7 @@ def test_overrides_apply_to_a_balancer_cluster_too(tmp_path):
     assert (spec.sync, spec.ports) == ("on", {})
 
 
-def test_the_production_cluster_becomes_one_cluster_a_balancer(tmp_path):
+def test_the_production_file_becomes_one_cluster_per_balancer(tmp_path):
     path = written(tmp_path, PRODUCTION)
     specs = load_clusters(path)
     assert [spec.name for spec in specs] == [f"pgbalancer_production_cluster-lb{n}" for n in (1, 2)]
@@ -94,7 +94,7 @@ def test_the_production_cluster_becomes_one_cluster_a_balancer(tmp_path):
         load_cluster(path)
 
 
-def test_what_may_be_left_out_has_a_default(tmp_path):
+def test_optional_keys_have_defaults(tmp_path):
     document = copy.deepcopy(SIMPLE)
     del document["balancers"][0]["config"], document["balancers"][0]["container_name"]
     assert load_balancers(written(tmp_path, document)).balancers[0].config.num_init_children == 32
@@ -119,7 +119,7 @@ def test_what_may_be_left_out_has_a_default(tmp_path):
         (("port",), "19,999", "port", "whole number"),
     ],
 )
-def test_what_could_not_run_is_refused_with_its_key_and_line(tmp_path, path, value, key, words):
+def test_an_invalid_value_is_rejected_with_its_key_and_line(tmp_path, path, value, key, words):
     document = copy.deepcopy(SIMPLE)
     here = document["balancers"][0]
     for part in path[:-1]:
@@ -137,7 +137,7 @@ def test_what_could_not_run_is_refused_with_its_key_and_line(tmp_path, path, val
 
 
 @pytest.mark.parametrize("missing", ["primary", "replicas", "ip_address", "port"])
-def test_a_missing_part_is_named_where_it_is_missing(tmp_path, missing):
+def test_a_missing_required_key_is_reported_with_its_line(tmp_path, missing):
     document = copy.deepcopy(SIMPLE)
     del document["balancers"][0][missing]
     with pytest.raises(ConfigError) as caught:

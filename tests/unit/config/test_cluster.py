@@ -1,4 +1,4 @@
-"""A ClusterSpec that exists is complete and sound."""
+"""A ClusterSpec is complete and valid once it is constructed."""
 
 import dataclasses
 from pathlib import Path
@@ -42,7 +42,7 @@ def test_consensus_systems_name_their_own_members_and_use_no_dcs(tmp_path, syste
     assert spec.dcs == ()
 
 
-def test_given_addresses_stand_and_the_others_go_around_them(tmp_path):
+def test_explicit_addresses_are_kept_and_assigned_ones_avoid_them(tmp_path):
     spec = load(tmp_path, "nodes: [a, {name: b, address: 172.28.0.11}, c]\n")
     assert {member.name: member.address for member in spec.members()} == {
         "a": "172.28.0.12",
@@ -58,7 +58,7 @@ def test_spare_addresses_are_those_that_no_member_has(tmp_path):
     assert spare == [f"10.1.0.{last}" for last in (14, 2, 3, 4, 5, 6, 7, 8, 9, 10)]
 
 
-def test_ports_reach_the_nodes_they_name_and_purposes_stay_beside_them(tmp_path):
+def test_node_ports_and_named_service_ports_are_merged(tmp_path):
     spec = load(tmp_path, "nodes: [{name: a, port: 5440}, b]\nports: {b: 5441, b/rest: 8008}\n")
     assert [node.port for node in spec.nodes] == [5440, 5441]
     assert spec.ports == {"a": 5440, "b": 5441, "b/rest": 8008}
@@ -82,7 +82,7 @@ def test_sync_takes_words_and_yaml_booleans(tmp_path, written, meant):
 @pytest.mark.parametrize(
     ("written", "meant"), [("on", True), ("off", False), ("true", True), ("'no'", False)]
 )
-def test_switches_take_on_and_off_which_are_text_in_yaml(tmp_path, written, meant):
+def test_boolean_settings_accept_on_off_and_quoted_words(tmp_path, written, meant):
     assert load(tmp_path, f"tls: {written}\n").tls is meant
 
 
@@ -106,7 +106,7 @@ def test_postgresql_settings_keep_their_types(tmp_path):
     assert spec.postgresql.pg_hba == ("host all all 10.0.0.0/8 md5",)
 
 
-def test_specs_are_frozen_and_a_replaced_one_is_sound_again():
+def test_specs_are_frozen_and_replace_validates_again():
     spec = ClusterSpec(nodes=3)
     with pytest.raises(dataclasses.FrozenInstanceError):
         setattr(spec, "sync", "on")  # noqa: B010
@@ -178,7 +178,7 @@ def test_environment_stays_out_of_the_repr():
         ("services: [{name: x, kind: cache}]\n", "services.0.kind", 1, "monitor"),
     ],
 )
-def test_what_is_unsound_is_refused_with_its_key_and_line(tmp_path, text, key, line, words):
+def test_an_invalid_spec_is_rejected_with_its_key_and_line(tmp_path, text, key, line, words):
     error = refusal(tmp_path, text)
     assert error.key == key
     assert line is None or error.line == line

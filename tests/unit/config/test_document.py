@@ -19,7 +19,7 @@ def refusal(text: str, suffix: str) -> ConfigError:
 
 
 @pytest.mark.parametrize(("text", "suffix"), [(YAML, ".yaml"), (JSON, ".json")])
-def test_yaml_and_json_of_one_meaning_read_the_same(text, suffix):
+def test_equivalent_yaml_and_json_parse_to_the_same_data(text, suffix):
     document = parse_document(text, file="f", suffix=suffix)
     assert document.data == {"nodes": 3, "ports": {"a": 1}, "items": [{"x": "on"}, {"y": None}]}
 
@@ -37,12 +37,12 @@ def test_every_format_knows_the_line_of_each_key(text, suffix, lines):
 
 
 @pytest.mark.parametrize("text", [YAML, JSON, TOML])
-def test_a_file_without_a_telling_suffix_is_sniffed(tmp_path: Path, text):
+def test_the_format_is_detected_if_the_suffix_is_unknown(tmp_path: Path, text):
     (tmp_path / "cluster.conf").write_text("\n" + text)
     assert read_document(tmp_path / "cluster.conf").data["nodes"] == 3
 
 
-def test_a_value_without_a_place_of_its_own_lies_at_its_parents():
+def test_a_missing_key_gets_the_location_of_its_parent():
     document = parse_document("a:\n  b: 1\n", file="f")
     assert document.place(("a", "b", "c", 4)) == Place("f", 2)
     assert document.place(("zzz",)) == Place("f")
@@ -78,11 +78,11 @@ def test_a_yaml_1_1_directive_does_not_bring_back_its_booleans():
     assert parse_document("%YAML 1.1\n---\na: on\n", file="f").data == {"a": "on"}
 
 
-def test_an_alias_stands_for_what_its_anchor_named():
+def test_a_yaml_alias_resolves_to_its_anchor():
     assert parse_document("a: &x [1]\nb: *x\n", file="f").data == {"a": [1], "b": [1]}
 
 
-def test_a_byte_order_mark_is_no_part_of_the_text(tmp_path):
+def test_a_byte_order_mark_is_ignored(tmp_path):
     (tmp_path / "a.json").write_bytes(b'\xef\xbb\xbf{"a": 1}')
     assert read_document(tmp_path / "a.json").data == {"a": 1}
 
@@ -141,14 +141,14 @@ BOMB = "a: &a [x,x,x,x,x,x,x,x,x,x]\n" + "".join(
         ("[[a", ".toml", 1, "invalid TOML"),
     ],
 )
-def test_text_that_is_no_document_is_one_clear_error(text, suffix, line, words):
+def test_invalid_text_gives_one_clear_error(text, suffix, line, words):
     error = refusal(text, suffix)
     assert error.file == "f"
     assert error.line == line
     assert words in error.reason
 
 
-def test_files_that_are_no_documents_are_one_clear_error(tmp_path):
+def test_unreadable_files_give_one_clear_error(tmp_path):
     (tmp_path / "binary.yaml").write_bytes(b"a: 1\n\xff\xfe\x00")
     (tmp_path / "large.yaml").write_bytes(b"#" * (BYTES_MAX + 1))
     expected = {
@@ -173,7 +173,7 @@ def test_the_line_of_a_bad_byte_is_named(tmp_path):
     assert caught.value.line == 2
 
 
-def test_a_value_can_be_put_where_none_was():
+def test_with_value_sets_existing_and_new_keys_in_a_copy():
     document = parse_document("a: {b: [1, 2]}\n", file="f")
     place = Place("--set")
     changed = document.with_value(("a", "b", "1"), 5, place).with_value(("c", "d"), None, place)
@@ -182,6 +182,6 @@ def test_a_value_can_be_put_where_none_was():
     assert changed.place(("c", "d")) == place
 
 
-def test_hints_name_the_closest_word_else_all_of_them():
+def test_a_hint_suggests_the_closest_word_or_lists_all_choices():
     assert did_you_mean("nods", ("nodes", "sync")) == "did you mean 'nodes'?"
     assert did_you_mean("q", ("nodes", "sync")) == "choose one of: nodes, sync"

@@ -1,4 +1,4 @@
-"""A DrillSpec that exists can be run to its end."""
+"""A DrillSpec is valid once it is constructed."""
 
 from pathlib import Path
 
@@ -23,7 +23,7 @@ def load(folder: Path, text: str) -> DrillSpec:
     return load_drill(path)
 
 
-def test_the_designs_drill_loads_as_the_design_says(tmp_path):
+def test_a_complete_drill_file_loads_with_its_values(tmp_path):
     drill = load(
         tmp_path,
         "name: primary-power-off\n"
@@ -40,7 +40,7 @@ def test_the_designs_drill_loads_as_the_design_says(tmp_path):
     assert (drill.duration_s, drill.workloads()[0].rate_per_s) == (45.0, 500.0)
 
 
-def test_what_only_a_workload_knows_is_kept_as_its_params(tmp_path):
+def test_workload_specific_keys_are_kept_as_params(tmp_path):
     (load_,) = load(
         tmp_path, "workload: {append: {batch: 10, rate: 60/m, clients: {pinned: on}}}\n"
     ).workloads()
@@ -84,19 +84,19 @@ def test_a_drill_may_ask_for_a_preset_or_for_settings(tmp_path):
     )
 
 
-def test_a_drills_wish_outranks_the_file_and_set_outranks_the_wish():
+def test_a_drills_cluster_settings_override_the_file_and_set_overrides_both():
     needs = ClusterNeeds(settings={"sync": "quorum", "nodes": 5})
     spec = load_cluster("patroni", ["sync=off"], needs=needs)
     assert (spec.sync, len(spec.nodes)) == ("off", 5)
 
 
-def test_a_wish_that_cannot_be_met_says_that_the_drill_asked():
+def test_an_invalid_cluster_setting_in_a_drill_is_attributed_to_the_drill():
     with pytest.raises(ConfigError) as caught:
         load_cluster("patroni", needs=ClusterNeeds(settings={"dcs": 2}))
     assert (caught.value.file, caught.value.key) == ("the drill's cluster", "dcs")
 
 
-def test_a_target_that_is_no_member_is_refused_before_anything_runs():
+def test_an_unknown_target_is_rejected_with_a_suggestion():
     entry = TimelineEntry(at_s=1, fault="process_kill", on="pg-node-8")
     with pytest.raises(ConfigError, match="pg-node-8") as caught:
         check_targets(DrillSpec(timeline=(entry,)), ClusterSpec())
@@ -152,7 +152,7 @@ def test_symbolic_targets_and_every_member_are_accepted():
         ("needs: [Killable!]\n", "needs.0", "lowercase letters"),
     ],
 )
-def test_what_cannot_be_run_is_refused_with_its_key(tmp_path, text, key, words):
+def test_an_invalid_drill_is_rejected_with_its_key(tmp_path, text, key, words):
     with pytest.raises(ConfigError) as caught:
         load(tmp_path, text)
     assert caught.value.key == key

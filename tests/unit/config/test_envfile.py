@@ -1,4 +1,4 @@
-"""Env files mean what the document's profiles mean, and give no secret away."""
+"""Env files are parsed into settings, and never leak a secret."""
 
 from pathlib import Path
 
@@ -32,7 +32,7 @@ def values(text: str) -> dict[str, str]:
     return {key: value for key, (value, _) in parse_env(text, file="f").items()}
 
 
-def test_a_profile_is_read_as_the_document_means_it(tmp_path):
+def test_a_profile_is_parsed_into_its_settings(tmp_path):
     assert load(tmp_path, PROFILE) == EnvSettings(
         load_schema=True,
         load_test_data=False,
@@ -56,7 +56,7 @@ def test_a_profile_changes_the_cluster_but_carries_no_password_into_it(tmp_path)
     assert "hunter2" not in repr(spec) and "s3cr$t" not in repr(spec)
 
 
-def test_time_outs_of_pg_autoctl_take_effect(tmp_path):
+def test_pg_autoctl_timeouts_take_effect(tmp_path):
     told = "PG_AUTOCTL_HEARTBEAT_INTERVAL=2\nPG_AUTOCTL_PRIMARY_DEMOTE_TIMEOUT=9000\n"
     spec = load(tmp_path, told).applied_to(load_cluster("pg_auto_failover"))
     assert spec.pg_auto_failover == {"health_check_period": 2000, "primary_demote_timeout": 9000}
@@ -121,7 +121,7 @@ def test_a_value_is_read_as_a_shell_would_without_expanding_it(line, value):
         ("PG_HBA_CIDR=hunter2", "PG_HBA_CIDR", 1, "must be a network"),
     ],
 )
-def test_what_is_wrong_is_named_without_its_value(tmp_path, text, key, line, words):
+def test_an_error_names_the_key_and_line_but_not_the_value(tmp_path, text, key, line, words):
     with pytest.raises(ConfigError) as caught:
         load(tmp_path, text)
     assert (caught.value.key, caught.value.line) == (key, line)

@@ -106,7 +106,7 @@ def test_a_value_may_hold_an_equals_sign_or_a_list():
     assert parse_override("postgresql.pg_hba=[a b, c]").value == ["a b", "c"]
 
 
-def test_null_takes_the_default_back():
+def test_null_restores_the_default():
     assert load_cluster("patroni", ["sync=null"]).sync == "off"
 
 

@@ -18,7 +18,7 @@ def addresses(spec: ClusterSpec) -> dict[str, str]:
     return {member.name: member.address for member in spec.members()}
 
 
-def test_the_presets_are_those_of_the_design():
+def test_the_expected_presets_are_shipped():
     assert preset_names() == (
         "etcd",
         "managed",
@@ -39,13 +39,13 @@ def test_the_presets_are_those_of_the_design():
 
 
 @pytest.mark.parametrize("name", preset_names())
-def test_every_preset_loads_synchronous_and_named_after_itself(name: str):
+def test_every_preset_has_its_own_name_and_synchronous_replication(name: str):
     spec = load_cluster(name)
     assert (spec.name, spec.sync, spec.fsync, spec.watchdog) == (name, "on", True, False)
 
 
 @pytest.mark.parametrize("name", drill_names())
-def test_every_drill_loads_and_says_what_it_proves(name: str):
+def test_every_drill_loads_with_a_title_and_checks(name: str):
     drill = load_drill(name)
     assert drill.name == name
     assert drill.title
@@ -87,12 +87,12 @@ def test_six_node_has_one_primary_two_standbys_and_three_read_only():
     assert (spec.user, spec.database, len(spec.dcs)) == ("appuser", "appdb", 1)
 
 
-def test_pinned_ports_are_given_back_with_one_override():
+def test_one_override_unpins_all_ports():
     spec = load_cluster("six-node", ["ports={}"])
     assert {node.port for node in spec.nodes} == {None}
 
 
-def test_pg_auto_failover_has_the_names_addresses_and_priorities_of_the_document():
+def test_pg_auto_failover_has_its_documented_names_addresses_and_priorities():
     spec = load_cluster("pg_auto_failover")
     assert addresses(spec) == {
         "postgres-primary": "172.28.0.10",
@@ -140,7 +140,7 @@ def test_postgres_kill_names_the_process_it_kills():
     assert (entry.fault, entry.params) == ("process_kill", {"process": "postgres"})
 
 
-def test_a_presets_ports_are_taken_where_they_are_free_and_a_persons_own_are_pinned():
+def test_a_presets_ports_are_used_if_free_and_the_users_ports_are_pinned():
     spec = load_cluster("six-node", ["ports.pg-node-2=6000", "ports.pg-node-3=0"])
     assert (spec.ports["pg-node-1"], spec.ports["pg-node-2"]) == (5432, 6000)
     assert "pg-node-3" not in spec.ports

@@ -133,7 +133,7 @@ def test_a_faults_parameter_is_converted_to_its_own_unit(default, unit, written,
         ('// note\n{"a": 1}', ".json", "does not allow comments"),
     ],
 )
-def test_what_pasting_leaves_behind_is_refused_with_the_fix(text, suffix, fix):
+def test_paste_artifacts_are_rejected_with_a_fix(text, suffix, fix):
     with pytest.raises(ConfigError) as caught:
         parse_document(text, file="f", suffix=suffix)
     assert fix in str(caught.value.hint)

@@ -8,7 +8,7 @@ from outlast.config import drill_names, load_cluster, load_drill, preset_names, 
 
 
 @pytest.mark.parametrize("name", preset_names())
-def test_a_cluster_survives_the_way_through_json(tmp_path, name):
+def test_a_cluster_round_trips_through_json(tmp_path, name):
     spec = load_cluster(
         name, ["nodes.0.tags={zone: a}", "postgresql.parameters.a=1.5"] if name == "six-node" else []
     )
@@ -18,7 +18,7 @@ def test_a_cluster_survives_the_way_through_json(tmp_path, name):
 
 
 @pytest.mark.parametrize("name", drill_names())
-def test_a_drill_survives_the_way_through_json(tmp_path, name):
+def test_a_drill_round_trips_through_json(tmp_path, name):
     overrides = [
         "workload.bank={clients: {follow: 2, pinned: on}, accounts: [1, 2]}",
         *(["timeline.0.every=3s", "timeline.0.heal=2s"] if load_drill(name).timeline else []),
@@ -44,7 +44,7 @@ def test_a_stored_cluster_spells_out_its_defaults():
     }
 
 
-def test_a_stored_cluster_can_have_its_ports_freed_in_one_place(tmp_path):
+def test_one_override_unpins_the_ports_of_a_stored_cluster(tmp_path):
     path = tmp_path / "stored.json"
     path.write_text(json.dumps(to_document(load_cluster("six-node"))))
     assert {node.port for node in load_cluster(path, ["ports={}"]).nodes} == {None}

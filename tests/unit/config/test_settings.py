@@ -1,4 +1,4 @@
-"""The table of settings says what the models say."""
+"""The table of settings matches the models."""
 
 from outlast.config import load_cluster, load_drill
 from outlast.config.settings import scope_of, settings
@@ -20,7 +20,7 @@ def test_the_defaults_are_those_of_the_models():
     assert BY_KEY["workload", "workload.NAME.rate"].default is None
 
 
-def test_the_settings_that_the_design_names_are_there():
+def test_the_main_settings_are_listed():
     keys = {one.key for one in settings()}
     assert {"sync", "watchdog", "fsync", "tls", "level", "duration", "workload.NAME.rate"} <= keys
 

@@ -1,4 +1,4 @@
-"""Zones and links as a person writes them."""
+"""Zones and links in a cluster file."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Datasets: sample rows by the count, made rows the same for the same seed, and refusals that say why."""
+"""Datasets: the sample rows, reproducible generated rows, and invalid settings."""
 
 from __future__ import annotations
 
@@ -28,25 +28,25 @@ def column(batches: list[RowBatch], table: str, name: str) -> list[str]:
     return [line.split("\t")[place] for line in lines]
 
 
-def test_the_clinic_and_the_shop_have_the_sample_rows_that_are_promised() -> None:
+def test_each_dataset_has_the_expected_sample_rows() -> None:
     assert list(counted(list(DATASETS["healthcare"].sample())).values()) == [3, 5, 15, 10, 3, 3, 4]
     assert counted(list(DATASETS["shop"].sample())) == {"users": 3, "orders": 3}
     assert counted(list(DATASETS["ha-test"].sample())) == {}
 
 
 @pytest.mark.parametrize("rows", [30, 1_000, 45_678])
-def test_as_many_rows_are_made_as_were_asked_for(rows: int) -> None:
+def test_the_requested_number_of_rows_is_generated(rows: int) -> None:
     counts = counted(list(made(rows, 1)))
     assert counts == row_counts(rows)
     assert sum(counts.values()) == rows and set(counts) == set(COLUMNS)
 
 
-def test_made_rows_repeat_with_the_seed_and_differ_without() -> None:
+def test_generated_rows_depend_only_on_the_seed() -> None:
     one, same, other = (b"".join(one.data for one in made(2_000, seed)) for seed in (1, 1, 2))
     assert one == same != other
 
 
-def test_made_rows_refer_to_rows_that_are_there_and_no_key_comes_twice() -> None:
+def test_generated_rows_have_valid_foreign_keys_and_unique_primary_keys() -> None:
     batches = list(made(50_000, 3))
     patients = column(batches, "patients", "patient_id")
     providers = set(column(batches, "healthcare_providers", "provider_id"))
@@ -63,7 +63,7 @@ def test_made_rows_refer_to_rows_that_are_there_and_no_key_comes_twice() -> None
     assert 0.05 < names["S"] / len(patients) < 0.2  # what LIKE 'S%' finds
 
 
-def test_what_copy_would_take_for_something_else_is_escaped() -> None:
+def test_special_characters_are_escaped_for_copy() -> None:
     assert batch("t", ("a", "b"), [("x\ty\\\n", None)]).data == b"x\\ty\\\\\\n\t\\N\n"
 
 
@@ -76,12 +76,12 @@ def test_what_copy_would_take_for_something_else_is_escaped() -> None:
         ("etcd", ["dataset=healthcare"], "requires PostgreSQL"),
     ],
 )
-def test_rows_that_cannot_be_made_are_refused(preset: str, settings: list[str], words: str) -> None:
+def test_an_unsupported_dataset_setting_is_rejected(preset: str, settings: list[str], words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         check_dataset(load_cluster(preset, settings))
 
 
 @pytest.mark.parametrize("text", ["dataset_rows=-1", "dataset_rows=1000000000", "dataset=zoo"])
-def test_a_dataset_that_does_not_exist_is_no_spec(text: str) -> None:
+def test_an_unknown_dataset_or_invalid_row_count_is_rejected(text: str) -> None:
     with pytest.raises(ConfigError):
         load_cluster("patroni", [text])

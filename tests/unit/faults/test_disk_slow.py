@@ -1,4 +1,4 @@
-"""What a pace means: which are refused, how long a write then takes, how much is written to see it."""
+"""Disk speed limits: invalid values, the expected latency, and the size of the probe."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ from outlast.hosts.base import DiskPace
         ({"iops": 3}, "no parameter iops"),
     ],
 )
-def test_what_is_no_pace_is_refused(given: dict[str, JSON], words: str) -> None:
+def test_an_invalid_disk_speed_is_rejected(given: dict[str, JSON], words: str) -> None:
     with pytest.raises(ConfigError) as caught:
         checked(with_defaults(DiskSlow(), given))
     assert words in f"{caught.value.message} {caught.value.hint}"
 
 
-def test_the_defaults_hold_writes_alone() -> None:
+def test_the_defaults_throttle_only_writes() -> None:
     pace = checked(with_defaults(DiskSlow(), {}))
     assert pace == DiskPace(write_iops=20)
     assert wanted(pace) == ["write"]
@@ -47,7 +47,7 @@ def test_the_defaults_hold_writes_alone() -> None:
     assert expected_ms(pace, "read") == 0
 
 
-def test_what_is_written_to_see_it_takes_an_eighth_of_a_second() -> None:
+def test_the_probe_is_sized_to_take_an_eighth_of_a_second() -> None:
     assert probe_bytes(DiskPace(write_bps=1024 * 1024), "write") == 128 * 1024
     assert expected_ms(DiskPace(write_bps=1024 * 1024), "write") == 125
     assert probe_bytes(DiskPace(write_bps=4096), "write") == PAGE_BYTES

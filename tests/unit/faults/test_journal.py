@@ -68,7 +68,7 @@ async def test_a_target_that_was_removed_meanwhile_is_left_out_of_healing(tmp_pa
     assert kind.healed == [(), ("n2",)]
 
 
-async def test_it_is_written_before_it_is_made_and_reads_back_the_same(tmp_path: Path) -> None:
+async def test_an_injection_is_journaled_before_it_acts(tmp_path: Path) -> None:
     kind = Scripted()
     entry = await inject(kind, tmp_path)
     assert kind.seen == [entry.injection]
@@ -79,7 +79,9 @@ async def test_it_is_written_before_it_is_made_and_reads_back_the_same(tmp_path:
 
 
 @pytest.mark.parametrize("how", [HostError("half-way"), asyncio.CancelledError()])
-async def test_one_that_fails_half_way_is_healed_and_forgotten(tmp_path: Path, how: BaseException) -> None:
+async def test_an_injection_that_fails_halfway_is_healed_and_removed_from_the_journal(
+    tmp_path: Path, how: BaseException
+) -> None:
     kind = Scripted(act=how)
     with pytest.raises(type(how)):
         await inject(kind, tmp_path)
@@ -87,14 +89,14 @@ async def test_one_that_fails_half_way_is_healed_and_forgotten(tmp_path: Path, h
     assert journal.entries(Lab(tmp_path)) == ()  # type: ignore[arg-type]
 
 
-async def test_one_that_cannot_be_healed_stays_and_says_so(tmp_path: Path) -> None:
+async def test_an_injection_that_cannot_be_healed_stays_in_the_journal_and_raises(tmp_path: Path) -> None:
     kind = Scripted(act=HostError("half-way"), heal=HostError("stuck"))
     with pytest.raises(NotHealedError, match="half-way; healing the fault also failed: stuck"):
         await inject(kind, tmp_path)
     assert len(journal.entries(Lab(tmp_path))) == 1  # type: ignore[arg-type]
 
 
-async def test_the_newest_comes_first_and_a_torn_file_is_an_error(tmp_path: Path) -> None:
+async def test_entries_are_listed_newest_first_and_a_torn_file_is_an_error(tmp_path: Path) -> None:
     first, second = await inject(Scripted(), tmp_path), await inject(Scripted(), tmp_path)
     paths = [one.path for one in journal.entries(Lab(tmp_path))]  # type: ignore[arg-type]
     assert paths == [second.path, first.path]

@@ -1,4 +1,4 @@
-"""Every fault of the network against a net without packets: what it asks for, how it judges, how it heals."""
+"""Every network fault on a fake network: its rules, the check of its effect, and its healing."""
 
 from __future__ import annotations
 
@@ -45,13 +45,13 @@ async def inject(fault: Fault, on: Any, *targets: str, **params: Any) -> Any:
     return injection
 
 
-def test_all_ten_are_registered() -> None:
+def test_all_network_faults_are_registered() -> None:
     assert len(NET_FAULTS) == 9
     assert "net_reset" in {fault.name for fault in faults()}
 
 
 @every_fault
-async def test_with_its_defaults_it_bites_and_heals_without_a_rest(fault: NetFault) -> None:
+async def test_each_fault_takes_effect_with_its_defaults_and_heals_completely(fault: NetFault) -> None:
     on = cluster()
     injection = await inject(fault, on, "pg-node-1")
     effect = await fault.effective(on, injection)
@@ -64,14 +64,14 @@ async def test_with_its_defaults_it_bites_and_heals_without_a_rest(fault: NetFau
 
 
 @every_fault
-async def test_on_a_deaf_net_it_says_that_it_did_not_bite(fault: NetFault) -> None:
+async def test_no_effect_is_reported_if_the_network_ignores_the_rules(fault: NetFault) -> None:
     on = cluster(deaf=True)
     effect = await fault.effective(on, await inject(fault, on, "pg-node-1"))
     assert effect.bit is False, effect.words
 
 
 @every_fault
-async def test_rules_that_someone_else_healed_are_no_effect(fault: NetFault) -> None:
+async def test_no_effect_is_reported_once_the_rules_were_removed(fault: NetFault) -> None:
     on = cluster()
     injection = await inject(fault, on, "pg-node-1")
     await on.lab.net.heal()
@@ -79,19 +79,19 @@ async def test_rules_that_someone_else_healed_are_no_effect(fault: NetFault) -> 
 
 
 @every_fault
-def test_what_the_kernel_lacks_is_the_reason_to_refuse(fault: NetFault) -> None:
+def test_a_missing_kernel_feature_is_the_unavailable_reason(fault: NetFault) -> None:
     assert fault.unavailable_reason(cluster(refuses="no such kernel")) == "no such kernel"
     assert fault.unavailable_reason(cluster()) is None
 
 
 @every_fault
-async def test_its_parameters_have_words_and_an_unknown_one_is_refused(fault: NetFault) -> None:
+async def test_parameters_are_described_and_an_unknown_one_is_rejected(fault: NetFault) -> None:
     assert all(param.about for param in fault.params)
     with pytest.raises(ConfigError, match="has no parameter"):
         with_defaults(fault, {"nonsense": 1})
 
 
-async def test_a_reset_bites_only_if_there_was_a_connection_and_is_none() -> None:
+async def test_a_reset_takes_effect_only_if_it_closed_an_open_connection() -> None:
     on = cluster()
     reset = NetReset()
     injection = await inject(reset, on, "pg-node-1")
@@ -123,7 +123,7 @@ def test_links_that_do_not_exist_are_refused(targets: Any, peers: Any, direction
         around(targets, peers, direction, CUT, ())
 
 
-def test_ports_are_numbers() -> None:
+def test_ports_are_parsed_and_invalid_ones_are_rejected() -> None:
     assert ports_of("5432, 80") == (5432, 80)
     assert ports_of([1, 2]) == (1, 2)
     assert ports_of(5432) == (5432,)
@@ -133,7 +133,7 @@ def test_ports_are_numbers() -> None:
             ports_of(wrong)
 
 
-def test_chance_is_judged_as_chance() -> None:
+def test_measured_loss_is_compared_with_its_rate_statistically() -> None:
     assert agrees(20, 200, 10)
     assert agrees(0, 200, 10) is False
     assert agrees(150, 200, 10) is False
@@ -142,7 +142,7 @@ def test_chance_is_judged_as_chance() -> None:
     assert enough_to_show(50) < enough_to_show(1) <= enough_to_show(0.01)
 
 
-def test_effects_join_to_the_worst_that_is_known() -> None:
+def test_joined_effects_give_the_worst_known_result() -> None:
     good, bad, unknown = Effect(True, "good"), Effect(False, "bad"), Effect(None, "unknown")
     assert joined([good, bad, unknown]) == Effect(False, "bad")
     assert joined([good, unknown]) == Effect(True, "good")
@@ -151,6 +151,6 @@ def test_effects_join_to_the_worst_that_is_known() -> None:
     assert joined([good] * 9).words.endswith("5 more links")
 
 
-def test_of_too_many_things_some_are_taken_from_first_to_last() -> None:
+def test_spread_picks_evenly_spaced_items() -> None:
     assert spread(range(3), 5) == [0, 1, 2]
     assert spread(range(100), 4) == [0, 25, 50, 75]

@@ -44,7 +44,7 @@ def test_one_way_cuts_one_direction() -> None:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_halves_hold_the_targets_in_the_smaller_half(seed: int) -> None:
+def test_the_halves_kind_puts_the_targets_in_the_smaller_half(seed: int) -> None:
     found = set(cut(HOSTS, "halves", "n1", seed=seed))
     smaller = {source for source, _ in found if (source, "n1") not in found}
     assert "n1" in smaller
@@ -55,7 +55,7 @@ def test_halves_hold_the_targets_in_the_smaller_half(seed: int) -> None:
 
 
 @pytest.mark.parametrize("size", [3, 4, 5, 6, 7, 9, 32])
-def test_in_a_majority_ring_all_see_a_majority_and_no_two_the_same(size: int) -> None:
+def test_in_a_majority_ring_each_member_sees_a_different_majority(size: int) -> None:
     members = tuple(f"n{number}" for number in range(size))
     found = set(cut(Hosts(members, (), (), ()), "majority-ring", members[0]))
     assert all((b, a) in found for a, b in found), "a ring is symmetric"
@@ -66,7 +66,7 @@ def test_in_a_majority_ring_all_see_a_majority_and_no_two_the_same(size: int) ->
     assert len(set(seen.values())) == size
 
 
-def test_clients_stand_where_they_are_put() -> None:
+def test_the_clients_parameter_decides_which_side_clients_are_on() -> None:
     assert ("client-1", "n1") in cut(HOSTS, "isolate", "n1", clients="cut")
     assert ("client-1", "n2") not in cut(HOSTS, "isolate", "n1", clients="cut")
     assert ("client-1", "n1") not in cut(HOSTS, "isolate", "n1", clients="with")
@@ -75,7 +75,7 @@ def test_clients_stand_where_they_are_put() -> None:
     assert ("n2", "client-1") in cut(HOSTS, "one-way-in", "n1", clients="with")
 
 
-def test_by_port_kinds_name_their_ports() -> None:
+def test_the_dcs_only_kind_cuts_by_port() -> None:
     rules = partition(HOSTS, ("n1",), "dcs-only", "none", random.Random(1))
     assert {rule.ports for rule in rules} == {(2379, 2380, 5432)}
     assert {link.source for link, _ in links_of(rules)} == {"n1", "e1"}
@@ -91,6 +91,8 @@ def test_by_port_kinds_name_their_ports() -> None:
         (Hosts(("n1",), (), (), ()), "isolate", "none", "would not block any traffic"),
     ],
 )
-def test_what_makes_no_sense_is_refused(hosts: Hosts, kind: str, clients: str, message: str) -> None:
+def test_invalid_partition_parameters_are_rejected(
+    hosts: Hosts, kind: str, clients: str, message: str
+) -> None:
     with pytest.raises(ConfigError, match=message):
         partition(hosts, ("n1",), kind, clients, random.Random(1))

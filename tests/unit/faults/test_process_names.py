@@ -26,7 +26,7 @@ def made(system: str) -> Cluster:
     ("system", "node", "manager"),
     [("patroni", "pg-node-1", "patroni"), ("pg_auto_failover", "postgres-primary", "pg_autoctl")],
 )
-def test_manager_means_the_nodes_own(system: str, node: str, manager: str) -> None:
+def test_manager_resolves_to_the_systems_manager_process(system: str, node: str, manager: str) -> None:
     assert process_name(made(system), node, "manager") == manager
     assert process_name(made(system), node, "postgres") == "postgres"
 

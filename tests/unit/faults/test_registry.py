@@ -1,4 +1,4 @@
-"""All faults have what the rest relies on: a name of their own, a sentence, a mechanism, parameters with words."""
+"""Every registered fault has a description, a mechanism and described parameters."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from outlast.faults.registry import faults
 
 
 @pytest.mark.parametrize("fault", faults(), ids=lambda fault: fault.name)
-def test_it_says_what_it_is(fault: Fault) -> None:
+def test_every_fault_has_a_description_a_mechanism_and_described_parameters(fault: Fault) -> None:
     assert fault.about
     assert fault.mechanism in Mechanism
     assert all(param.about for param in fault.params)

@@ -70,7 +70,7 @@ async def test_a_links_own_delay_does_not_pass_for_a_fault() -> None:
     assert effect.bit is False
 
 
-async def test_loss_on_a_lossy_link_is_seen_to_bite() -> None:
+async def test_added_loss_is_detected_on_an_already_lossy_link() -> None:
     cluster = await zoned("{loss: 30%}")
     assert (await fault("net_loss").effective(cluster, await inject(cluster, "net_loss", "link:us-eu-1"))).bit
 
@@ -84,6 +84,8 @@ async def test_loss_on_a_lossy_link_is_seen_to_bite() -> None:
         ("net_partition", "link:us-eu-1", {"kind": "halves"}, "kind=halves"),
     ],
 )
-async def test_what_cannot_be_aimed_is_refused(name: str, on: str, given: dict[str, str], words: str) -> None:
+async def test_an_invalid_zone_or_link_target_is_rejected(
+    name: str, on: str, given: dict[str, str], words: str
+) -> None:
     with pytest.raises(ConfigError, match=words):
         await inject(await zoned(), name, on, **given)

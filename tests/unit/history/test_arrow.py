@@ -1,4 +1,4 @@
-"""What two small libraries make of Arrow is what pyarrow makes of it, nulls and names included."""
+"""Outlast's Arrow files are compatible with pyarrow, including nulls and names."""
 
 from pathlib import Path
 
@@ -66,13 +66,13 @@ def test_pyarrow_reads_a_recording(tmp_path: Path) -> None:
     assert read_ops(tmp_path).payload == table.column("payload").to_pylist()
 
 
-def test_names_that_no_op_has_are_kept_in_order() -> None:
+def test_unused_labels_keep_their_place_in_the_dictionary() -> None:
     column = arrow.labels(np.array([2, -1, 0], dtype=np.int16), ("a", "b", "c"))
     assert pa.array(column).to_pylist() == ["c", None, "a"]
     assert pa.array(column).dictionary.to_pylist() == ["a", "b", "c"]
 
 
-def test_a_file_that_is_no_history_is_named(tmp_path: Path) -> None:
+def test_an_invalid_arrow_file_is_named_in_the_error(tmp_path: Path) -> None:
     path = tmp_path / "ops.arrow"
     for content in (b"", b"ARROW1\0\0 and no more"):
         path.write_bytes(content)

@@ -68,6 +68,6 @@ def test_a_field_that_was_not_stored_has_its_default():
         ({"name": "c", "verdict": "so-so", "summary": ""}, ValueError),
     ],
 )
-def test_a_document_of_something_else_is_refused(stored, error):
+def test_a_malformed_document_is_rejected(stored, error):
     with pytest.raises(error):
         CheckResult.from_document(stored)

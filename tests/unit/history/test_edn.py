@@ -42,7 +42,7 @@ def one(text: str) -> object:
         ("##Inf", math.inf),
     ],
 )
-def test_value(text: str, value: object) -> None:
+def test_edn_values_parse_to_python_values(text: str, value: object) -> None:
     assert one(text) == value
 
 

@@ -114,7 +114,7 @@ def test_strange_values_names_and_errors_read_back_from_edn() -> None:
     assert back.error_text(1) == ops.error_text(1)
 
 
-def test_a_commit_on_one_node_alone_is_unknown_to_others_and_faults_are_the_nemesis() -> None:
+def test_a_local_commit_is_exported_as_info_and_a_fault_as_a_nemesis_event() -> None:
     ops = sketch("0 does write 1\n0 does read 1")
     ops.outcome[0] = Outcome.LOCAL
     started_ns = int(ops.invoke_ns[1])
@@ -129,7 +129,7 @@ def test_a_commit_on_one_node_alone_is_unknown_to_others_and_faults_are_the_neme
     assert back.outcome.tolist() == [Outcome.INFO, Outcome.OK]
 
 
-def test_plume_says_nil_as_zero_and_keeps_unknown_writes_that_were_read() -> None:
+def test_plume_writes_nil_as_zero_and_keeps_unknown_writes_that_were_read() -> None:
     text = written(History(sketch(TXNS.format(seen=3))), "plume")
     assert text.splitlines() == [
         "w(0,1,0,0)",
@@ -168,9 +168,7 @@ def test_an_open_op_ends_its_process_in_porcupines_logs() -> None:
         ("csv", "0 does write 1", "unknown export format csv"),
     ],
 )
-def test_what_a_format_has_no_words_for_is_refused_before_anything_is_written(
-    format: str, text: str, what: str
-) -> None:
+def test_a_history_that_the_format_cannot_express_is_rejected(format: str, text: str, what: str) -> None:
     stream = io.StringIO()
     with pytest.raises(HistoryError, match=what):
         write_history(History(sketch(text)), format, stream)
@@ -178,7 +176,7 @@ def test_what_a_format_has_no_words_for_is_refused_before_anything_is_written(
         assert stream.getvalue() == ""
 
 
-def test_every_export_is_read_back_above() -> None:
+def test_every_export_format_has_a_round_trip_case() -> None:
     assert {format for format, *_ in CASES} == set(EXPORTS)
     for format in ("jepsen-edn", "json"):
         assert len(read_history_text(written(History(sketch("")), format), format)[0].ops) == 0

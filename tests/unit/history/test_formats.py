@@ -19,7 +19,7 @@ from outlast.plugins.etcd.jepsen_log import read_porcupine_etcd
 Reader = Callable[[str, str | None], Ops]
 
 
-def test_processes_named_by_keywords_are_no_clients() -> None:
+def test_keyword_processes_are_not_clients() -> None:
     ops = read_jepsen_edn(
         "{:process :nemesis, :type :info, :f :start} {:process 1, :type :invoke, :f :read}"
         "{:process :nemesis, :type :invoke, :f :kill} {:process 1, :type :ok, :f :read, :value 3}"
@@ -30,7 +30,7 @@ def test_processes_named_by_keywords_are_no_clients() -> None:
     assert ops.complete_pos.tolist() == [1]
 
 
-def test_read_takes_its_completions_value_and_a_crashed_write_keeps_its_own() -> None:
+def test_a_read_uses_its_completion_value_and_a_crashed_write_its_invocation_value() -> None:
     ops = read_jepsen_edn(
         "{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value nil}"
         "{:process 0 :type :invoke :f :write :value 5} {:process 0 :type :info :f :write :value :timeout}"
@@ -67,7 +67,7 @@ def test_bad_jepsen_history_is_refused_by_line(text: str, what: str) -> None:
         read_jepsen_edn(f"; comment\n\n{text}")
 
 
-def test_etcd_log_keeps_missed_cas_nil_read_and_time_out_apart() -> None:
+def test_etcd_log_distinguishes_a_failed_cas_a_nil_read_and_a_timeout() -> None:
     line = "INFO  jepsen.util - {}\t:{}\t:{}\t{}\n"
     ops = read_porcupine_etcd(
         "INFO  jepsen.core - starting\n"
@@ -107,7 +107,7 @@ def test_files_that_cannot_be_read_are_refused(tmp_path: Path) -> None:
     assert len(read_history(tmp_path / "none", "jepsen-edn").ops) == 0
 
 
-def test_processes_named_by_strings_and_great_numbers_are_clients_of_their_own() -> None:
+def test_processes_named_by_strings_or_large_numbers_are_distinct_clients() -> None:
     ops = read_jepsen_edn(
         '{:process "a" :type :invoke :f :read} {:process 5000000000 :type :invoke :f :read}'
         '{:process 0 :type :invoke :f :read} {:process "a" :type :ok :f :read :value 1}'
@@ -118,7 +118,7 @@ def test_processes_named_by_strings_and_great_numbers_are_clients_of_their_own()
     assert min(ops.process.tolist()) == 0
 
 
-def test_completions_alone_make_a_history_in_which_each_process_takes_its_turns() -> None:
+def test_a_history_of_only_completions_keeps_each_process_in_order() -> None:
     ops = read_jepsen_edn(
         "{:process 0 :type :ok :f :write :value 1} {:process 1 :type :ok :f :read :value 1}"
         "{:process 0 :type :fail :f :write :value 2}"
@@ -138,7 +138,9 @@ def test_completions_alone_make_a_history_in_which_each_process_takes_its_turns(
         (":txn [1 [[:append 1 1]]]", ["1"], [NONE]),
     ],
 )
-def test_independent_tuples_are_taken_apart(text: str, keys: list[str], values: list[int]) -> None:
+def test_independent_tuples_are_split_into_key_and_value(
+    text: str, keys: list[str], values: list[int]
+) -> None:
     ops = _invoked(text)
     assert [ops.key_name(key) for key in ops.key.tolist()] == keys
     assert ops.value.tolist() == values
@@ -148,7 +150,7 @@ def test_independent_tuples_are_taken_apart(text: str, keys: list[str], values: 
     "text",
     [":write [1 2]|:read nil", ":cas [1 2]", ":txn [[:append 1 1] [:append 1 2]]", ":add 1|:read [1 nil]"],
 )
-def test_values_that_only_look_like_tuples_stay_whole(text: str) -> None:
+def test_values_that_only_look_like_tuples_are_not_split(text: str) -> None:
     assert set(_invoked(text).key.tolist()) == {NONE}
 
 
@@ -161,7 +163,7 @@ def _invoked(text: str) -> Ops:
     )
 
 
-def test_keys_and_values_of_other_types_are_other_values() -> None:
+def test_keys_and_values_of_different_types_are_distinct() -> None:
     texts = [
         "1",
         "1.0",

@@ -46,7 +46,7 @@ def verdict(path: Path, model: str, level: str = "strict-serializable") -> str:
 
 
 @pytest.mark.parametrize("shape", ["array", "lines", "one line"])
-def test_json_is_one_array_or_objects_one_after_another(tmp_path: Path, shape: str) -> None:
+def test_json_may_be_one_array_or_one_object_per_line(tmp_path: Path, shape: str) -> None:
     events = json.loads(APPEND_JSON)
     if shape == "lines":
         text = "\n".join(json.dumps(event) for event in events)
@@ -57,7 +57,7 @@ def test_json_is_one_array_or_objects_one_after_another(tmp_path: Path, shape: s
     assert verdict(tmp_path / "h.json", "list-append") == "fail"
 
 
-def test_json_has_keys_that_are_integers_and_a_nemesis_that_is_no_client() -> None:
+def test_json_keeps_numeric_keys_and_skips_the_nemesis() -> None:
     ops = ops_of(
         '{"process":"nemesis","type":"info","f":"kill"}{"process":"a","type":"invoke","f":"read"}'
         '{"process":"a","type":"ok","f":"read","value":{"0":5,"-1":6,"x":7}}'
@@ -66,14 +66,14 @@ def test_json_has_keys_that_are_integers_and_a_nemesis_that_is_no_client() -> No
     assert ops.process_name(0) == "a"
 
 
-def test_a_value_longer_than_what_is_read_at_once_is_one_value(tmp_path: Path) -> None:
+def test_a_value_longer_than_the_read_buffer_is_parsed_as_one_value(tmp_path: Path) -> None:
     long = "x" * (3 << 20)
     text = f'[{{"process":0,"type":"invoke","f":"write","value":"{long}"}},\n{{"process":0,"type":"ook"}}]'
     with pytest.raises(HistoryError, match=r"h\.json:2: an event has the :type ook"):
         read_history(write(tmp_path / "h.json", text))
 
 
-def test_jepsen_text_is_read_as_edn_says() -> None:
+def test_jepsen_text_fields_are_parsed_as_edn() -> None:
     ops = ops_of(REGISTER_TXT)
     assert ops.value.tolist() == [1, 1, 2]
     assert [ops.key_name(key) for key in ops.key.tolist()] == [":a"] * 3
@@ -90,7 +90,7 @@ def test_tagged_records_and_tuples_are_maps_and_vectors() -> None:
     assert (format, ops.ops.key.tolist(), ops.ops.value.tolist()) == ("jepsen-edn", [3], [4])
 
 
-def test_gzip_is_seen_through_in_every_text_format(tmp_path: Path) -> None:
+def test_every_text_format_can_be_gzipped(tmp_path: Path) -> None:
     for name, text in (("h.json", APPEND_JSON), ("history.txt", REGISTER_TXT), ("p.txt", LOST_UPDATE_PLUME)):
         plain, packed = write(tmp_path / name, text), tmp_path / f"{name}.gz"
         packed.write_bytes(gzip.compress(text.encode()))
@@ -101,7 +101,7 @@ def test_gzip_is_seen_through_in_every_text_format(tmp_path: Path) -> None:
             read_history(packed)
 
 
-def test_plume_knows_sessions_and_no_time(tmp_path: Path) -> None:
+def test_plume_has_session_order_but_no_real_time_order(tmp_path: Path) -> None:
     # The second transaction reads nothing though the first stands before it: only their own sessions order them.
     path = write(tmp_path / "p.txt", "w(1,5,0,0)\nr(1,0,1,1)\n")
     assert read_history(path).ops.payload == ['[["w",1,5]]', '[["r",1,null]]']
@@ -113,7 +113,7 @@ def test_plume_knows_sessions_and_no_time(tmp_path: Path) -> None:
     assert verdict(path, "rw-register", "read-committed") == "pass"
 
 
-def test_plumes_aborted_writes_did_not_happen_and_zero_is_the_beginning_unless_written() -> None:
+def test_plume_aborted_writes_fail_and_zero_is_the_initial_value_unless_written() -> None:
     ops = ops_of("w(1,5,3,-1)\nr(1,9,3,-1)\nw(1,6,3,0)\nr(2,0,3,0)\nw(3,0,4,1)\nr(3,0,3,2)\n")
     assert ops.payload == ['[["w",1,6],["r",2,null]]', '[["w",3,0]]', '[["r",3,0]]', '[["w",1,5]]']
     assert ops.outcome.tolist() == [Outcome.OK, Outcome.OK, Outcome.OK, Outcome.FAIL]
@@ -164,7 +164,7 @@ def cobra(*records: tuple[Any, ...]) -> bytes:
     return b"".join(kind.encode() + struct.pack(f">{len(rest)}q", *rest) for kind, *rest in records)
 
 
-def test_cobra_is_read_a_log_a_client(tmp_path: Path) -> None:
+def test_cobra_is_read_as_one_log_per_client(tmp_path: Path) -> None:
     (tmp_path / "T0.log").write_bytes(
         cobra(("S", 1), ("R", 0xBEBEEBEE, 0xBEBEEBEE, 7, 0), ("W", 51, 7, 9), ("C", 1))
     )
@@ -307,7 +307,9 @@ def test_etcds_transactions_on_conditions_and_its_leases_are_judged(tmp_path: Pa
         ("h.json", f'[{{"process":{"9" * 5000}}}]', "h.json:1: a number has more than"),
     ],
 )
-def test_what_makes_no_sense_is_refused_by_line(tmp_path: Path, name: str, text: str, what: str) -> None:
+def test_a_malformed_history_is_rejected_with_its_line(
+    tmp_path: Path, name: str, text: str, what: str
+) -> None:
     with pytest.raises(HistoryError) as refused:
         read_history(write(tmp_path / name, text))
     assert what in str(refused.value)
@@ -346,7 +348,7 @@ def test_a_text_cut_anywhere_is_read_or_refused_by_line(format: str, text: str) 
             assert error.line is not None, error
 
 
-def test_models_of_formats_are_models_and_formats() -> None:
+def test_default_models_refer_to_known_formats_and_models() -> None:
     from outlast.checkers.judge import MODELS
 
     assert set(MODEL_OF) < set(FORMATS)

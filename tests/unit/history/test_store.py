@@ -103,7 +103,7 @@ def assert_same_ops(one: Ops, other: Ops) -> None:
 
 @pytest.mark.parametrize("payload", [False, True])
 @pytest.mark.parametrize("n", [0, 1, 1000])
-def test_a_run_comes_back_as_it_was(tmp_path: Path, n: int, payload: bool) -> None:
+def test_a_stored_run_round_trips(tmp_path: Path, n: int, payload: bool) -> None:
     saved = history(some_ops(n, payload and n > 1))
     save_run(tmp_path / "run", saved, DOCUMENT)
     loaded, document = load_run(tmp_path / "run")
@@ -123,7 +123,7 @@ def test_a_run_comes_back_as_it_was(tmp_path: Path, n: int, payload: bool) -> No
     assert (loaded.start_ns, loaded.end_ns, loaded.complete) == (1, 90, False)
 
 
-def test_a_run_without_final_read_has_none(tmp_path: Path) -> None:
+def test_saving_without_a_final_read_removes_the_stored_one(tmp_path: Path) -> None:
     save_run(tmp_path, history(some_ops(5)), DOCUMENT)
     save_run(tmp_path, replace(history(some_ops(5)), final=None), DOCUMENT)
     assert load_run(tmp_path)[0].final is None

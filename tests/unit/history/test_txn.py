@@ -25,13 +25,13 @@ def test_a_read_that_was_not_answered_is_not_a_read_of_nil() -> None:
     assert txns.known.tolist() == [False, True]
 
 
-def test_values_that_are_no_integers_are_coded_from_the_first_one_on() -> None:
+def test_mixed_integer_and_string_values_are_encoded_consistently() -> None:
     txns = transactions(sketch('0 does txn [["append",1,5],["append",1,"a"],["r",1,[5,"a"]]]'), lists=True)
     assert txns.list_of(2).tolist() == txns.value[:2].tolist()
     assert [txns.value_name(value) for value in txns.value[:2].tolist()] == ["5", "a"]
 
 
 @pytest.mark.parametrize("payload", ['[["append",1]]', '[["delete",1,2]]', '[["r",1,"abc"]]', "7", '"x"'])
-def test_what_is_no_transaction_is_refused_by_op(payload: str) -> None:
+def test_a_malformed_transaction_is_rejected_with_its_operation_number(payload: str) -> None:
     with pytest.raises(HistoryError, match="op 1 is not a transaction"):
         transactions(sketch(f"0 does txn []\n1 does txn {payload}".replace("txn 7", "txn [7]")), lists=True)

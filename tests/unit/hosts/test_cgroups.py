@@ -1,4 +1,4 @@
-"""Where control groups are, as machines of several kinds say it."""
+"""Finding control groups in the mount tables of several kinds of machines."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def mounts(tmp_path: Path, text: str) -> Path:
     return path
 
 
-def test_a_controller_of_version_1_is_found_also_beside_another(tmp_path: Path) -> None:
+def test_a_v1_controller_is_found_even_on_a_shared_mount(tmp_path: Path) -> None:
     said = mounts(tmp_path, V1)
     assert cgroups.mounted("blkio", said) == (Path("/sys/fs/cgroup/blkio"), "/")
     assert cgroups.mounted("cpuacct", said) == (Path("/sys/fs/cgroup/cpu,cpuacct"), "/")
@@ -34,7 +34,7 @@ def test_version_2_is_not_taken_for_version_1(tmp_path: Path) -> None:
     assert cgroups.mounted("blkio", mounts(tmp_path, V2)) is None
 
 
-def test_a_group_above_what_a_container_shows_is_not_to_be_seen(tmp_path: Path) -> None:
+def test_a_group_outside_the_containers_mount_is_not_found(tmp_path: Path) -> None:
     said = mounts(tmp_path, CONTAINER)
     assert cgroups.mounted("blkio", said) == (Path("/sys/fs/cgroup/blkio"), "/docker/abc")
     group = cgroups.group_of(os.getpid(), "blkio", said)  # this process is not below /docker/abc

@@ -1,4 +1,4 @@
-"""A container is healthy while each port that it publishes has somebody behind it."""
+"""A container is healthy while a program responds on each of its published ports."""
 
 from __future__ import annotations
 

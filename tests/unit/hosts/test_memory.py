@@ -1,4 +1,4 @@
-"""Where a limited group is made and what is written there, for both versions of control groups, on folders."""
+"""Memory limits for both cgroup versions, with ordinary directories standing in for the groups."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def lab(tmp_path: Path) -> Path:
     return folder
 
 
-def test_in_version_1_it_lies_below_the_programs_own_group(
+def test_in_cgroup_v1_the_group_is_created_below_the_programs_own(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     own = tmp_path / "memory/slice"
@@ -51,7 +51,7 @@ def test_in_version_1_it_lies_below_the_programs_own_group(
     assert memory.left([group]) == [f"control group {group}"]
 
 
-def test_in_version_2_it_lies_below_the_nearest_group_that_passes_memory_on(
+def test_in_cgroup_v2_the_group_is_created_below_the_nearest_one_that_delegates_memory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     own = tmp_path / "user.slice/session.scope"
@@ -71,9 +71,7 @@ def test_in_version_2_it_lies_below_the_nearest_group_that_passes_memory_on(
     assert limited.kills == 1
 
 
-def test_where_nothing_passes_memory_on_the_reason_is_said(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_missing_memory_controller_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine(monkeypatch, v2=tmp_path, top=tmp_path)
     assert "no cgroup memory controller" in (memory.unavailable() or "")
     folder = lab(tmp_path)
@@ -82,16 +80,14 @@ def test_where_nothing_passes_memory_on_the_reason_is_said(
     assert memory.groups(folder) == frozenset()
 
 
-def test_a_host_whose_memory_is_not_limited_has_nothing_to_count_or_free(tmp_path: Path) -> None:
+def test_a_host_without_a_memory_limit_has_no_group(tmp_path: Path) -> None:
     limited = Limited(lab(tmp_path) / memory.FOLDER / "pg-node-1.json")
     assert limited.kills is None
     assert limited.group is None
     limited.free()
 
 
-def test_a_group_that_has_gone_with_its_machine_is_free(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_group_that_has_disappeared_can_be_freed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = tmp_path / "memory"
     own.mkdir()
     machine(monkeypatch, v1=own, top=tmp_path)

@@ -1,4 +1,4 @@
-"""Errors of a lab's processes arrive as what they were: class, errno and words."""
+"""Errors from a lab's processes keep their class, errno and message."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from outlast.hosts.agent.messages import Failure
         (ValueError("no such request"), Failure("ValueError", None, "ValueError: no such request")),
     ],
 )
-def test_a_failure_arrives_as_it_was(error: BaseException, failure: Failure) -> None:
+def test_a_failure_round_trips_through_a_socket(error: BaseException, failure: Failure) -> None:
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with near, far:
         messages.send(near, Failure.of(error).to_message())
@@ -40,5 +40,5 @@ def test_a_failure_arrives_as_it_was(error: BaseException, failure: Failure) -> 
     assert raised.message == f"lab-1: {failure.text}"
 
 
-def test_an_answer_is_no_failure() -> None:
+def test_a_normal_reply_is_not_a_failure() -> None:
     assert Failure.read(json.loads('{"pid": 7}')) is None

@@ -14,12 +14,12 @@ TABLE = r"""proc /proc proc rw 0 0
 FOLDER = "/tmp/st ate's\t\\#/labs/a"
 
 
-def test_names_are_read_as_they_are_and_only_those_in_the_folder(tmp_path: Path) -> None:
+def test_only_mounts_below_the_directory_are_listed_with_unescaped_names(tmp_path: Path) -> None:
     table = tmp_path / "mounts"
     table.write_text(TABLE)
     assert mount_points_below(FOLDER, table) == [FOLDER, f"{FOLDER}/hosts/é"]
     assert ("/dev/loop1", f"{FOLDER}/hosts/é") in list(mounts(table))
 
 
-def test_this_machine_has_its_own() -> None:
+def test_the_real_mount_table_is_read() -> None:
     assert "/proc" in [point for _, point in mounts()]

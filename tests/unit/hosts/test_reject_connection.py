@@ -40,7 +40,7 @@ async def test_libpq_tries_the_next_host(sslmode: str) -> None:
     assert f"port {second} failed" in said
 
 
-async def test_others_are_told_nothing() -> None:
+async def test_other_protocols_get_no_reply() -> None:
     server = await asyncio.start_server(answer, "127.0.0.1", 0)
     async with server:
         reader, writer = await asyncio.open_connection(*server.sockets[0].getsockname())

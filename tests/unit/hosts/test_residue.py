@@ -1,4 +1,4 @@
-"""The search for residue finds what is there, and does not accuse what came later."""
+"""The search for residue finds what a lab left, and ignores what was created later."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def census_of(pid: int, folder: Path) -> Census:
     return Census(folder, frozenset({(pid, ticks)}), frozenset({space}), ticks)
 
 
-def test_a_living_process_its_namespace_and_folder_are_residue(
+def test_a_live_process_its_namespace_and_its_directory_are_residue(
     stranger: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
     found = find_residue(census_of(stranger.pid, tmp_path))
@@ -47,14 +47,14 @@ def test_a_living_process_its_namespace_and_folder_are_residue(
     assert kinds == ["process", "namespace", "directory"], found
 
 
-def test_a_lab_that_is_gone_left_nothing(stranger: subprocess.Popen[bytes], tmp_path: Path) -> None:
+def test_a_removed_lab_has_no_residue(stranger: subprocess.Popen[bytes], tmp_path: Path) -> None:
     census = census_of(stranger.pid, tmp_path / "gone")
     stranger.kill()
     stranger.wait()
     assert find_residue(census) == []
 
 
-def test_a_namespace_number_that_a_later_process_was_given_is_no_residue(
+def test_a_namespace_number_reused_by_a_later_process_is_not_residue(
     stranger: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
     census = census_of(stranger.pid, tmp_path / "gone")
@@ -62,7 +62,7 @@ def test_a_namespace_number_that_a_later_process_was_given_is_no_residue(
     assert find_residue(earlier) == []
 
 
-def test_a_namespace_number_that_another_labs_process_was_given_is_no_residue(
+def test_a_namespace_number_reused_by_another_lab_is_not_residue(
     stranger: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
     census = census_of(stranger.pid, tmp_path / "gone")

@@ -135,7 +135,7 @@ async def test_a_container_that_no_pod_has_is_refused(api: Path) -> None:
         way._close_at_exit()
 
 
-async def test_a_relay_that_keeps_failing_to_start_is_given_up(
+async def test_a_relay_that_keeps_failing_to_start_becomes_a_lasting_failure(
     api: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     list_pods(api, pod("db-0", deletionTimestamp="2026-01-01T00:00:00Z"))

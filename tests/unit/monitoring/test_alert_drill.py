@@ -1,4 +1,4 @@
-"""How the drill of alerts judges what it heard."""
+"""How the alert drill judges the alerts that fired."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def report(*events: AlertEvent, skipped: tuple[tuple[AlertCase, str], ...] = ())
     return AlertReport("patroni", "fast", 1, 20.0, 60.0, rows, false)
 
 
-def test_an_alert_that_fires_in_time_is_good() -> None:
+def test_an_alert_that_fires_in_time_passes() -> None:
     found = report(fired("NodeUnhealthy", 27), fired("NodeUnhealthy", 50, status=False))
     assert found.verdict is Verdict.PASS
     (row,) = found.rows
@@ -48,13 +48,13 @@ def test_an_alert_that_is_silent_late_or_false_fails_the_drill(events: tuple[Ale
     assert report(*events).verdict is Verdict.FAIL
 
 
-def test_what_may_come_with_a_cause_is_no_false_alarm() -> None:
+def test_an_expected_side_effect_is_not_a_false_alarm() -> None:
     found = report(fired("NodeUnhealthy", 27), fired("FailoverNotReady", 30))
     assert found.verdict is Verdict.PASS
     assert found.false_alarms == ()
 
 
-def test_a_false_alarm_is_told_with_what_was_going_on() -> None:
+def test_a_false_alarm_is_reported_with_its_phase() -> None:
     found = report(fired("NodeUnhealthy", 27), fired("NoPrimary", 5)).to_document()
     assert found["false_alarms"] == [
         {"alert": "NoPrimary", "during": "quiet", "at_s": 5.0, "labels": {"alertname": "NoPrimary"}}
@@ -62,7 +62,7 @@ def test_a_false_alarm_is_told_with_what_was_going_on() -> None:
     assert found["verdict"] == "fail"
 
 
-def test_what_could_not_be_tried_is_told_and_is_no_pass() -> None:
+def test_a_skipped_case_is_reported_and_makes_the_drill_invalid() -> None:
     rows, false = judge((), (QUIET,), [(CASES[0], "no standbys")])
     found = AlertReport("etcd", "fast", 1, 20.0, 60.0, rows, false)
     assert found.verdict is Verdict.INVALID

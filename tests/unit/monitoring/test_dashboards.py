@@ -21,7 +21,7 @@ UNITS = {"short", "bytes", "s", "ops", "cps", "Bps", "percentunit"}
 
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
-def test_the_shipped_json_is_what_the_catalogue_says(board: Dashboard) -> None:
+def test_the_shipped_json_matches_the_catalog(board: Dashboard) -> None:
     from outlast.plugins.monitoring.grafana import build
 
     assert dashboard_json(board.file) == build.grafana_json(board), (
@@ -84,21 +84,21 @@ def check_places(panels: list[dict[str, Any]]) -> None:
         taken |= cells
 
 
-def test_a_panel_over_another_is_seen() -> None:
+def test_overlapping_panels_are_detected() -> None:
     panels = json.loads(dashboard_json("cluster"))["panels"]
     panels[2]["gridPos"] = dict(panels[1]["gridPos"])
     with pytest.raises(AssertionError):
         check_places(panels)
 
 
-def test_those_that_are_asked_for_are_there() -> None:
+def test_the_required_dashboards_exist_with_unique_uids() -> None:
     known = {board.title: board.uid for board in DASHBOARDS}
     assert "PostgreSQL HA Cluster Dashboard" in known
     assert known["PostgreSQL HA - Read/Write Load Analysis"] == "bd3226d1-9fb2-48f6-aa6d-050f98c098fe"
     assert len(set(known.values())) == len(DASHBOARDS)
 
 
-def test_they_are_written_with_what_makes_a_grafana_load_them(tmp_path: Path) -> None:
+def test_dashboards_are_written_with_grafanas_provisioning_files(tmp_path: Path) -> None:
     written = write_all(tmp_path / "grafana", "http://prometheus:9090")
     assert all(path.is_file() for path in written)
     provider = json.loads((tmp_path / "grafana/provisioning/dashboards/outlast.yaml").read_text())

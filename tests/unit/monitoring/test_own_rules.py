@@ -1,4 +1,4 @@
-"""A person's own alerting rules: what they ask for, which can never fire, and how the drill judges them."""
+"""The user's alerting rules: the series that they need, which can never fire, and how the drill judges them."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ THERE = ("up", "pg_up", "patroni_primary", "rate_total")
         ("time() - 5 > 0", []),
     ],
 )
-def test_the_series_that_an_expression_asks_for(expr: str, asked: list[str]) -> None:
+def test_selectors_are_extracted_from_an_expression(expr: str, asked: list[str]) -> None:
     assert [selector.text for selector in selectors(expr)] == asked
 
 
@@ -57,13 +57,13 @@ def test_the_series_that_an_expression_asks_for(expr: str, asked: list[str]) -> 
         ("label_replace(gone, 'a', '$1', 'b', '(.*)') > 0", ["gone"]),
     ],
 )
-def test_what_an_expression_cannot_do_without(expr: str, lacks: list[str]) -> None:
+def test_only_missing_series_that_an_expression_needs_are_reported(expr: str, lacks: list[str]) -> None:
     found = lacking(expr, lambda selector: selector.name in THERE)
     assert [selector.name for selector in found] == lacks
 
 
 @pytest.mark.parametrize("expr", ["up == 0)", "sum(up", 'up{job="a"', "up ? 1"])
-def test_what_is_no_expression_is_said(expr: str) -> None:
+def test_an_invalid_expression_raises(expr: str) -> None:
     with pytest.raises(PromqlError):
         selectors(expr)
 
@@ -130,18 +130,18 @@ def judged(expr: str, *events: AlertEvent, lacks: tuple[LackingSeries, ...] = ()
     return row
 
 
-def test_a_rule_that_fires_on_a_cause_is_good_and_says_how_late_it_came() -> None:
+def test_a_rule_that_fires_on_a_fault_passes_and_reports_its_delay() -> None:
     row = judged("up == 0", fired("A", 27), fired("B", 30))
     assert (row.state, row.fired, row.is_good) == ("fired", (("a node dies", 6.0),), True)
 
 
-def test_a_rule_that_fires_while_nothing_is_broken_is_a_false_alarm_unless_it_asks_for_nothing() -> None:
+def test_a_rule_that_fires_without_a_fault_is_a_false_alarm_unless_it_is_constant() -> None:
     assert judged("up == 0", fired("A", 5), fired("A", 27)).state == "false-alarm"
     assert judged("vector(1)", fired("A", 5)).state == "constant"
     assert judged("up == 0").state == "not-fired"
 
 
-def test_a_rule_that_can_never_fire_fails_the_drill_and_ours_do_not_count() -> None:
+def test_a_rule_that_can_never_fire_fails_the_drill() -> None:
     lacks = (
         LackingSeries(
             "patroni_master", "no target exports this metric; the closest match is patroni_primary"
@@ -159,7 +159,7 @@ def test_a_rule_that_can_never_fire_fails_the_drill_and_ours_do_not_count() -> N
     assert document["lacks"] == [{"series": lacks[0].series, "words": lacks[0].words}]
 
 
-def test_alerts_of_ones_own_are_told_from_ours_of_the_same_name(tmp_path: Path) -> None:
+def test_the_users_alerts_are_distinguished_from_built_in_ones_of_the_same_name(tmp_path: Path) -> None:
     path = tmp_path / "alerts.jsonl"
     labels = {"alertname": "NodeUnhealthy", OWN_LABEL: "own"}
     path.write_text(json.dumps({"at_ns": 1, "status": "firing", "labels": labels, "annotations": {}}) + "\n")
@@ -167,7 +167,7 @@ def test_alerts_of_ones_own_are_told_from_ours_of_the_same_name(tmp_path: Path) 
     assert [event.is_own for event in AlertLog(path).events()] == [True]
 
 
-def test_patronis_own_metrics_are_asked_for() -> None:
+def test_patronis_metrics_are_scraped() -> None:
     found = {job.name: job for job in jobs(with_monitoring(load_cluster("patroni")))}
     assert len(found["patroni"].targets) == 3
     assert all(address.endswith(":8008") for address in found["patroni"].targets)

@@ -1,4 +1,4 @@
-"""What the exporter makes of its samples: who is followed, who lags, who could take over."""
+"""What the exporter derives from its samples: the primary, each standby's lag, and the failover candidates."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def put(made: LabSamples, node: str, sample: NodeSample | None) -> None:
         made.nodes[node].sample = sample
 
 
-def test_the_lag_is_what_the_primary_says_and_as_old_as_what_is_missing() -> None:
+def test_lag_has_the_primarys_byte_count_and_the_age_of_the_missing_wal() -> None:
     made = state()
     put(
         made,
@@ -77,7 +77,7 @@ def test_the_lag_is_what_the_primary_says_and_as_old_as_what_is_missing() -> Non
     assert made.lag("a", 30 * S) is None
 
 
-def test_the_lag_goes_on_while_there_is_no_primary() -> None:
+def test_lag_is_still_reported_without_a_primary() -> None:
     made = state()
     put(made, "a", None)
     made.follow(20 * S)
@@ -87,7 +87,7 @@ def test_the_lag_goes_on_while_there_is_no_primary() -> None:
     assert lag.bytes == 200
 
 
-def test_the_lag_of_a_standby_that_is_away_grows_with_the_primary() -> None:
+def test_the_lag_of_an_unreachable_standby_grows_as_the_primary_writes() -> None:
     made = state()
     put(made, "b", None)
     put(made, "a", replace(SAMPLE, lsn=100_000))
@@ -97,7 +97,7 @@ def test_the_lag_of_a_standby_that_is_away_grows_with_the_primary() -> None:
     assert lag.bytes == 99_200
 
 
-def test_what_the_old_primary_alone_wrote_is_no_lag_after_a_failover() -> None:
+def test_wal_that_only_the_old_primary_wrote_is_not_lag_after_a_failover() -> None:
     made = state()
     put(made, "a", replace(SAMPLE, lsn=9000))
     made.follow(20 * S)
@@ -112,7 +112,7 @@ def test_what_the_old_primary_alone_wrote_is_no_lag_after_a_failover() -> None:
     assert (lag.bytes, lag.seconds) == (0, 0.0)
 
 
-def test_of_two_primaries_the_newer_timeline_is_followed() -> None:
+def test_the_primary_with_the_newer_timeline_is_followed() -> None:
     made = state()
     put(made, "b", replace(SAMPLE, timeline=2, lsn=900))
     made.follow(11 * S)
@@ -133,7 +133,7 @@ def test_only_a_candidate_that_streams_and_that_the_manager_would_promote_is_rea
     assert made.ready_for_failover() == []
 
 
-def test_the_codes_of_pg_auto_failover_are_those_that_are_known() -> None:
+def test_pg_auto_failover_states_are_exported_with_their_known_codes() -> None:
     wanted = {"draining": 0, "wait_standby": 1, "secondary": 2, "primary": 3, "single": 4}
     assert {name: STATE_CODES[name] for name in wanted} == wanted
     assert sorted(STATE_CODES.values()) == list(range(len(STATE_CODES)))
@@ -146,7 +146,7 @@ def test_the_codes_of_pg_auto_failover_are_those_that_are_known() -> None:
     assert 'pg_auto_failover_node_state_reported_state_code{node="b"} 2.0' in text
 
 
-def test_the_figures_of_the_writable_node_go_on_without_one() -> None:
+def test_the_writable_nodes_metrics_remain_without_a_writable_node() -> None:
     made = state()
     before = {
         line.split()[0] for line in exposition(made).decode().splitlines() if "outlast_writable_" in line
@@ -160,7 +160,7 @@ def test_the_figures_of_the_writable_node_go_on_without_one() -> None:
     assert 'pg_stat_replication_replay_lag_bytes{application_name="b",node="b"} 200.0' in text
 
 
-def test_the_store_and_the_run_are_shown() -> None:
+def test_dcs_and_drill_metrics_are_exported() -> None:
     made = state()
     made.store = StoreSample({"e1": MemberSample(True, True, True, 7, 99), "e2": MemberSample(False)}, True)
     fault = LiveFault("process_kill", ("a",), 5.0, None, True)
@@ -173,12 +173,12 @@ def test_the_store_and_the_run_are_shown() -> None:
     assert 'outlast_drill_fault_active{fault="process_kill",targets="a"} 1.0' in text
 
 
-def test_what_is_no_message_of_alertmanager_is_refused() -> None:
+def test_an_invalid_alertmanager_message_is_rejected() -> None:
     for body in (b"", b"[]", b"{}", b'{"alerts": [1]}', b'{"alerts": [{"labels": 3, "status": 1}]}', b"\xff"):
         assert note_alerts(body, Path("/nonexistent")) == "400 Bad Request"
 
 
-def test_the_exporter_imports_little() -> None:
+def test_the_exporter_imports_no_heavy_library() -> None:
     """It runs beside a cluster all the time: what only the tool needs would be memory for nothing."""
     exporter = "outlast.plugins.monitoring.exporter"
     probes = "".join(f"{exporter}.probes.probes_of({system!r}); " for system in EXPORTER_PROBES)

@@ -1,4 +1,4 @@
-"""What is done to packets on a queue, without any: delays that wander, bits that flip."""
+"""Jitter and bit corruption of queued packets, tested without a real queue."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MS = 1_000_000
     gaps=st.lists(st.integers(0, 2000), min_size=2, max_size=200),
     seed=st.integers(0, 1000),
 )
-def test_a_wandering_delay_never_lets_packets_overtake_nor_leaves_its_range(
+def test_jitter_stays_in_range_and_never_reorders_packets(
     delay: int, jitter: int, gaps: list[int], seed: int
 ) -> None:
     wander = Wander(delay * MS, jitter * MS, random.Random(seed))
@@ -33,7 +33,7 @@ def test_a_wandering_delay_never_lets_packets_overtake_nor_leaves_its_range(
         last_due = now + held
 
 
-def test_a_wandering_delay_is_spread_around_its_middle() -> None:
+def test_jitter_is_spread_around_the_mean_delay() -> None:
     wander = Wander(50 * MS, 20 * MS, random.Random(1))
     delays = [wander.delay_ns(10**12 + place * MS) / MS for place in range(20_000)]
     assert 48 < statistics.fmean(delays) < 52
@@ -47,7 +47,7 @@ def test_without_jitter_the_delay_is_what_was_asked_for() -> None:
 
 
 @given(payload=st.binary(min_size=1, max_size=100), seed=st.integers(0, 1000))
-def test_one_bit_behind_the_header_flips(payload: bytes, seed: int) -> None:
+def test_corruption_flips_one_payload_bit(payload: bytes, seed: int) -> None:
     packet = bytes([0x45]) + bytes(19) + payload
     damaged = flip_a_bit(packet, random.Random(seed))
     assert damaged[:20] == packet[:20]

@@ -1,4 +1,4 @@
-"""Rules become messages: the same ones always, for exactly their links, and none at all without rules."""
+"""Rules compile to deterministic netlink messages that match exactly their links."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def body(messages: list[NetlinkMessage]) -> bytes:
     return b"".join(message.body for message in messages)
 
 
-def test_a_host_makes_the_rules_that_are_about_it_and_no_others() -> None:
+def test_a_host_applies_only_the_rules_that_concern_it() -> None:
     cut = Rule((A,), (B,), CUT, id=1)
     assert pair(A, B) in body(host_table([cut], B))
     slow = Rule((A,), (B, C), Conditions(rate_kbit=100), id=2)
@@ -61,11 +61,11 @@ def test_a_host_makes_the_rules_that_are_about_it_and_no_others() -> None:
     assert sending_classes([slow], B) == []
 
 
-def test_a_pulled_cable_is_a_table_and_a_plugged_one_is_none() -> None:
+def test_only_an_unplugged_cable_needs_a_table() -> None:
     assert len(cable_table(plugged=False)) > 2 == len(cable_table(plugged=True))
 
 
-def test_without_rules_a_table_is_taken_away_and_none_is_made() -> None:
+def test_an_empty_rule_set_only_deletes_the_table() -> None:
     for messages in (bridge_table([]), port_table([], PORTS), host_table([], A)):
         assert [message.kind for message in messages] == [0, 2]  # new, so that delete finds one; delete
 
@@ -75,7 +75,7 @@ def test_the_same_rules_give_the_same_messages() -> None:
     assert bridge_table(rules) == bridge_table([replace(rule) for rule in rules])
 
 
-def test_a_cut_is_of_its_directed_pairs_alone_and_a_host_never_meets_itself() -> None:
+def test_a_cut_matches_only_its_directed_pairs_and_no_self_pairs() -> None:
     made = body(bridge_table([Rule((A, B), (B, C))]))
     assert all(frame(*one) in made for one in ((A, B), (A, C), (B, C)))
     assert not any(frame(*one) in made for one in ((B, A), (C, A), (C, B), (B, B)))
@@ -95,14 +95,14 @@ def test_a_rule_by_port_matches_either_end(packets: Packets, rules: int) -> None
     assert (5432).to_bytes(2, "big") in body(made)
 
 
-def test_conditions_of_other_places_are_not_in_the_bridges_table() -> None:
+def test_delay_duplication_and_corruption_are_not_in_the_bridge_table() -> None:
     assert (
         len(bridge_table([Rule((A,), (B,), Conditions(delay_ms=5, duplicate_percent=5, corrupt_percent=5))]))
         == 2
     )
 
 
-def test_duplicates_are_made_at_the_ports_of_destinations_that_are_on() -> None:
+def test_packets_are_duplicated_at_the_ports_of_running_destinations() -> None:
     rule = Rule((A,), (B, C), Conditions(duplicate_percent=5))
     made = port_table([rule], PORTS)
     assert b"hb\0" in body(made)
@@ -126,7 +126,7 @@ def test_each_directed_pair_has_a_bandwidth_of_its_own() -> None:
     assert len({(one.destination, one.minor) for one in classes}) == 4
 
 
-def test_queues_have_numbers_of_their_own() -> None:
+def test_each_queue_has_a_unique_number() -> None:
     rules = [
         Rule((A,), (B,), Conditions(delay_ms=1, corrupt_percent=1), id=number) for number in range(1, 1000)
     ]
@@ -134,14 +134,14 @@ def test_queues_have_numbers_of_their_own() -> None:
 
 
 @pytest.mark.parametrize("native", [True, False])
-def test_a_queue_takes_what_its_rule_is_about(native: bool) -> None:
+def test_a_queue_matches_only_the_pairs_of_its_rule(native: bool) -> None:
     made = body(queue_table(Rule((A, B), (B, C), Conditions(delay_ms=5), id=4), B, False, native=native))
     assert pair(A, B) in made
     assert pair(A, C) not in made
     assert (b"queue\0" if native else b"NFQUEUE\0") in made
 
 
-def test_packets_are_counted_one_by_one_only_where_shares_are_of_them() -> None:
+def test_packets_are_counted_only_for_partial_loss_and_rate_limits() -> None:
     def counted(**conditions: float) -> bool:
         return counts_packets(Rule((A,), (B,), Conditions(**conditions)))  # type: ignore[arg-type]
 
@@ -151,7 +151,7 @@ def test_packets_are_counted_one_by_one_only_where_shares_are_of_them() -> None:
     assert not counted(delay_ms=5)
 
 
-def test_a_large_set_is_told_in_parts_that_fit_an_attribute() -> None:
+def test_a_large_set_is_split_into_parts_that_fit_a_netlink_attribute() -> None:
     elements = [number.to_bytes(8, "big") for number in range(2500)]
     made = nft.new_set(nft.FAMILY_BRIDGE, "t", "s", elements, 1)
     assert len(made) == 4
@@ -169,7 +169,7 @@ def test_a_large_set_is_told_in_parts_that_fit_an_attribute() -> None:
         ([Conditions(50), Conditions(rate_kbit=100)], [False, False]),
     ],
 )
-def test_netem_gets_the_one_delay_of_a_link_that_it_can_make(on_one_link, by_netem) -> None:
+def test_netem_handles_at_most_one_supported_delay_per_link(on_one_link, by_netem) -> None:
     elsewhere = Rule((B,), (A,), Conditions(5))
     rules = with_netem([*(Rule((A,), (B,), conditions) for conditions in on_one_link), elsewhere])
     assert [rule.by_netem for rule in rules] == [*by_netem, True]

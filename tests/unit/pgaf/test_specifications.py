@@ -1,4 +1,4 @@
-"""What a .pgaf file may say, and that each thing it can assert can fail."""
+"""The syntax of a .pgaf file, and that each of its assertions can fail."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_a_mistake_is_named_with_its_line(
         load(tmp_path, commands, nodes, more)
 
 
-def test_an_older_pg_autoctl_is_told_the_same_or_refused(tmp_path: Path) -> None:
+def test_an_older_pg_autoctl_gets_equivalent_commands_or_is_refused(tmp_path: Path) -> None:
     file = load(tmp_path, "", "a async candidate-priority 0")
     assert " ".join(create_words(node_ini(file, file.members[1], "/data"))).endswith(
         "priority 0 --replication-quorum false"
@@ -68,7 +68,7 @@ def test_an_older_pg_autoctl_is_told_the_same_or_refused(tmp_path: Path) -> None
         refuse_newer_features(load(tmp_path, "fsm step a"))
 
 
-def test_each_member_is_told_its_place_in_a_citus_formation(tmp_path: Path) -> None:
+def test_each_member_is_configured_with_its_citus_role_and_group(tmp_path: Path) -> None:
     (tmp_path / "x.pgaf").write_text(
         """cluster { monitor formation shop secondary false num-sync 0 {
             head coordinator
@@ -93,7 +93,7 @@ def test_each_member_is_told_its_place_in_a_citus_formation(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("nodes", "said"), [("a coordinator", "Citus"), ("a ssl verify-ca", "ssl verify-ca")]
 )
-def test_an_older_pg_autoctl_is_refused_what_it_is_not_told(nodes: str, said: str, tmp_path: Path) -> None:
+def test_features_that_an_older_pg_autoctl_lacks_are_refused(nodes: str, said: str, tmp_path: Path) -> None:
     with pytest.raises(UnavailableError, match=f"uses {said},"):
         refuse_newer_features(load(tmp_path, "", nodes))
 

@@ -1,4 +1,4 @@
-"""The admin port's HTTP server: what is no request is refused with a reason, and everything is bounded."""
+"""The admin port's HTTP server rejects malformed requests with a reason, and bounds sizes and waits."""
 
 from __future__ import annotations
 
@@ -154,7 +154,7 @@ def test_head_is_answered_without_a_body() -> None:
     assert answer.endswith(b"\r\n\r\n")
 
 
-def test_client_that_waits_for_leave_to_send_its_body_is_given_it() -> None:
+def test_expect_100_continue_is_honored() -> None:
     async def conversation(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
         writer.write(request("PUT", "/kv/a", "Content-Length: 3", "Expect: 100-continue"))
         assert (await reader.readuntil(b"\r\n\r\n")).startswith(b"HTTP/1.1 100")
@@ -165,7 +165,7 @@ def test_client_that_waits_for_leave_to_send_its_body_is_given_it() -> None:
 
 
 @pytest.mark.parametrize("begun", [b"", b"GET /status HTT", request("PUT", "/kv/a", "Content-Length: 3")])
-def test_connection_on_which_no_whole_request_comes_is_closed_in_time(begun: bytes) -> None:
+def test_connection_without_a_complete_request_times_out(begun: bytes) -> None:
     async def conversation(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
         writer.write(begun)
         return await reader.read()

@@ -25,7 +25,7 @@ class Counted:
         self.is_aborted = True
 
 
-def test_far_beyond_the_bound_for_all_the_longest_unread_answers_are_dropped() -> None:
+def test_clients_are_dropped_when_unread_responses_far_exceed_the_total_limit() -> None:
     held, clients = Backpressure(KafkaSettings()), [Counted("a") for _ in range(70)]
     for client in clients:
         held.note_unread(client, 8 << 20)
@@ -33,7 +33,7 @@ def test_far_beyond_the_bound_for_all_the_longest_unread_answers_are_dropped() -
     assert (held.unread, held.is_full) == (512 << 20, True)
 
 
-def test_connections_are_bounded_for_each_client_and_in_all() -> None:
+def test_connections_are_limited_per_client_and_in_total() -> None:
     held = Backpressure(KafkaSettings(connections_max=3, connections_per_client_max=2))
 
     def may_stay(client: Counted) -> bool:
@@ -52,7 +52,7 @@ def test_connections_are_bounded_for_each_client_and_in_all() -> None:
         ("max", [False] * 3),
     ],
 )
-def test_unread_answers_hold_up_only_those_within_the_bound_that_is_passed(
+def test_unread_responses_block_only_the_clients_within_the_exceeded_limit(
     bound: str, admitted: list[bool]
 ) -> None:
     held = Backpressure(KafkaSettings.model_validate({f"unread_bytes_{bound}": 10}))
@@ -86,7 +86,7 @@ def test_the_limit_of_open_files_is_raised_and_leaves_room_for_clients() -> None
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def test_an_earlier_version_is_taken_until_the_data_folders_are_named() -> None:
+def test_an_older_peer_is_accepted_until_store_ids_are_recorded() -> None:
     earlier = {"cluster": "c", "node": 2, "store": "two", "format": 1}
     peers = Peers(
         {**earlier, "node": 1, "store": "one", "names_stores": True},

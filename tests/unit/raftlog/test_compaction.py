@@ -100,7 +100,7 @@ def small_bounds(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_each_keys_last_value_stays_and_all_else_goes(seed: int, tmp_path: Path) -> None:
+def test_compaction_keeps_only_each_keys_last_value(seed: int, tmp_path: Path) -> None:
     exercise(seed, tmp_path)
 
 
@@ -178,7 +178,7 @@ def test_retention_applies_only_with_delete(policy: str, start: int, tmp_path: P
     assert log.partition.start == start
 
 
-def test_gaps_neither_expire_nor_are_served_without_records(tmp_path: Path) -> None:
+def test_compacted_gaps_do_not_trigger_retention_or_empty_reads(tmp_path: Path) -> None:
     log = Log(tmp_path)
     for _ in range(12):
         log.append(batch([(b"key", b"value" * 40)]))
@@ -187,7 +187,7 @@ def test_gaps_neither_expire_nor_are_served_without_records(tmp_path: Path) -> N
     assert list(DefaultRecordBatch(log.partition.read(0, 1)))
 
 
-def test_a_batch_that_would_swell_is_kept_as_it_is(tmp_path: Path) -> None:
+def test_a_batch_that_compaction_would_enlarge_is_kept(tmp_path: Path) -> None:
     log, noise = Log(tmp_path), random.Random(1).randbytes(33 << 10)
     log.append(swelling := batch([(b"a", b"old"), (b"a", noise * 30)], codec=3))
     log.append(batch([(b"b", b"")]))

@@ -43,7 +43,9 @@ def test_committed_index_is_the_highest_that_a_majority_has(
 
 
 @given(votes=st.dictionaries(st.integers(1, 5), st.booleans()), voters=st.sets(st.integers(1, 5)))
-def test_joint_with_nobody_is_the_majority_alone(votes: dict[int, bool], voters: set[int]) -> None:
+def test_a_joint_config_with_an_empty_half_is_a_simple_majority(
+    votes: dict[int, bool], voters: set[int]
+) -> None:
     assert joint_vote(voters, (), votes) == majority_vote(voters, votes)
     assert joint_committed(voters, (), {}) == majority_committed(voters, {})
 
@@ -110,7 +112,7 @@ def test_hint_is_the_last_entry_of_at_most_that_term(terms: list[int], index: in
     assert all(terms[one - 1] > term for one in range(found + 1, index + 1))
 
 
-def test_compacted_entries_are_said_to_be_gone() -> None:
+def test_reading_compacted_entries_raises() -> None:
     storage = MemoryStorage()
     storage.append(entries(1, 1, 2, 2))
     storage.compact(SnapshotPoint(3, 2))
@@ -179,7 +181,7 @@ def test_message_kinds_of_the_node_itself_are_refused_from_peers() -> None:
         node().step(Message(Kind.APPEND_REPLY, to=1, sender=9, term=5))
 
 
-def test_leader_takes_a_bounded_amount_that_is_not_committed() -> None:
+def test_a_leader_limits_its_uncommitted_bytes() -> None:
     follower = node(voters=(1,))
     follower.campaign()
     settle(follower)

@@ -42,7 +42,7 @@ POINT = st.builds(
     reject=st.booleans(),
     point=st.none() | POINT,
 )
-def test_message_survives_the_wire(
+def test_a_message_round_trips_through_its_encoding(
     kind: Kind, numbers: list[int], context: bytes, reject: bool, point: SnapshotPoint | None
 ) -> None:
     to, sender, term, log_term, index, commit, hint = numbers
@@ -56,7 +56,7 @@ def append(*data: bytes) -> Message:
 
 
 @given(st.lists(st.binary(max_size=100), max_size=5))
-def test_entries_survive_the_wire(data: list[bytes]) -> None:
+def test_entries_round_trip_through_their_encoding(data: list[bytes]) -> None:
     decoded = decode_message(encode_message(append(*data)))
     assert [(e.term, e.index, e.data) for e in decoded.entries] == [
         (3, index, one) for index, one in enumerate(data, 8)
@@ -64,7 +64,7 @@ def test_entries_survive_the_wire(data: list[bytes]) -> None:
 
 
 @given(st.integers(0, 10_000), st.integers(1, 255))
-def test_damaged_entry_is_never_taken(place: int, flip: int) -> None:
+def test_a_damaged_entry_is_rejected(place: int, flip: int) -> None:
     body = bytearray(encode_message(append(b"x" * 50, b"y" * 50)))
     start = len(body) - 2 * (50 + 26)
     body[start + place % (len(body) - start)] ^= flip
@@ -72,7 +72,7 @@ def test_damaged_entry_is_never_taken(place: int, flip: int) -> None:
         decode_message(bytes(body))
 
 
-def test_largest_command_that_is_taken_fits_a_frame() -> None:
+def test_the_largest_accepted_command_fits_a_frame() -> None:
     assert len(b"".join(frame_of(1, append(b"")))) + WAITING_BYTES_MAX <= FRAME_MAX
 
 
@@ -101,7 +101,7 @@ def test_garbage_is_a_protocol_error(data: bytes) -> None:
             continue
 
 
-def test_frames_come_whole_however_they_are_cut() -> None:
+def test_frames_are_reassembled_from_any_chunks() -> None:
     stream = (
         frame(FrameKind.HELLO, b"{}") + frame(FrameKind.MESSAGE, b"x" * 1000) + frame(FrameKind.PULL, b"")
     )
@@ -210,7 +210,7 @@ def test_address_without_a_port_is_refused() -> None:
     assert "kafka" in NodeConfig.model_json_schema()["$defs"]["Peer"]["properties"]
 
 
-def test_a_published_listener_without_the_address_to_tell_is_refused() -> None:
+def test_a_published_listener_requires_a_published_address() -> None:
     peer = {"id": 1, "kafka": "a:1", "peer": "a:2", "admin": "a:3"}
     raw = {"cluster": "c", "node_id": 1, "data_dir": "d", "peers": [peer], "allow_plaintext": True}
     with pytest.raises(ConfigError, match="published_listen requires `published`"):
@@ -220,7 +220,7 @@ def test_a_published_listener_without_the_address_to_tell_is_refused() -> None:
     parse({**raw, "peers": [{**peer, "published": "b:1"}], "kafka": {"published_listen": "a:4"}}, "f")
 
 
-def test_metrics_page_carries_node_id_and_whole_histograms() -> None:
+def test_metrics_have_the_node_id_and_cumulative_histogram_buckets() -> None:
     page = MetricsPage(node_id=3)
     page.counter("raft_x_total", "X.", 5)
     histogram = Histogram()

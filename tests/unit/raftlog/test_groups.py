@@ -1,4 +1,4 @@
-"""Consumer groups: who is a member, who owns what, and which offsets count, with a log that is a list."""
+"""Consumer groups on an in-memory log: membership, partition ownership and offset commits."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def group_of_two() -> GroupWorld:
     return world
 
 
-def test_members_started_together_are_one_rebalance_and_each_owns_its_own() -> None:
+def test_members_that_start_together_join_in_one_rebalance() -> None:
     world = group_of_two()
     assert world.ask(Heartbeat("b", None, 1)) == Reply()
 
@@ -43,7 +43,7 @@ def test_silent_member_loses_its_partitions_after_its_session() -> None:
     assert world.ask(Heartbeat("a", None, 1)).error == "UNKNOWN_MEMBER_ID"
 
 
-def test_new_leader_goes_on_where_the_old_one_was() -> None:
+def test_a_group_survives_a_leader_change_without_a_rebalance() -> None:
     world = group_of_two()
     world.fail_over()
     assert world.ask(Heartbeat("a", None, 1)) == Reply()
@@ -58,7 +58,7 @@ def test_rebalance_survives_a_leader_that_died_in_it() -> None:
     assert world.ask(Sync("a", None, 1, {"a": b"0"})).assignment == b"0"
 
 
-def test_leaders_that_did_not_hear_of_each_other_never_begin_the_same_generation() -> None:
+def test_the_same_generation_cannot_be_started_twice() -> None:
     world = GroupWorld(at_once=False)
     world.send(joining("a"))
     ((command, _),) = world.log
@@ -79,7 +79,7 @@ def test_static_member_that_starts_again_keeps_its_partitions_and_fences_its_old
     assert world.ask(Leave("", "a")) == Reply()
 
 
-def test_consumer_that_never_comes_back_with_its_id_is_no_member() -> None:
+def test_a_consumer_that_never_rejoins_with_its_id_is_not_a_member() -> None:
     world = GroupWorld()
     assert world.ask(replace(joining("a"), comes_again=True)) == Reply("MEMBER_ID_REQUIRED", member="a")
     assert world.coordinator.active[NAME].members == []
@@ -110,14 +110,14 @@ def test_cooperative_members_keep_what_they_own_and_join_again_for_the_rest() ->
     assert world.answers[again].generation == 3
 
 
-def test_consumers_that_assign_differently_are_not_mixed() -> None:
+def test_a_consumer_with_another_assignment_protocol_is_rejected() -> None:
     world = group_of_two()
     other = joining("c")
     other = replace(other, member=replace(other.member, protocols=(("sticky", b""),)))
     assert world.ask(other).error == "INCONSISTENT_GROUP_PROTOCOL"
 
 
-def test_offset_counts_only_from_a_member_of_the_generation_in_force() -> None:
+def test_only_a_member_of_the_current_generation_can_commit_an_offset() -> None:
     world = group_of_two()
     late = consumer_groups.commit(NAME, 1, "a", {("t", 0): Committed(3, -1, "", 0)})
     nobody = consumer_groups.commit(NAME, -1, "", {("t", 0): Committed(3, -1, "", 0)})
@@ -128,7 +128,7 @@ def test_offset_counts_only_from_a_member_of_the_generation_in_force() -> None:
     assert world.committed() == {}
 
 
-def test_offsets_outlive_their_group_for_so_long_and_no_longer() -> None:
+def test_offsets_of_an_empty_group_expire_after_their_retention() -> None:
     state = ConsumerGroups()
     for topic in ("t", "u"):
         assert not state.apply(
@@ -155,7 +155,7 @@ def test_no_offset_goes_back_and_no_partition_has_two_owners(seed: int) -> None:
     assert run(seed) > 500
 
 
-def test_commit_of_an_old_owner_that_counts_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_planted_bug_that_accepts_a_stale_owners_commit_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(consumer_groups, "may_commit", lambda group, generation, member: "")
     monkeypatch.setattr(Rebalance, "_heartbeat", lambda self, beat, now: Reply())
     with pytest.raises(Violation, match="back to"):

@@ -42,7 +42,7 @@ def append(machine: StateMachine, *values: bytes, **producer: int) -> Outcome:
     return machine.apply(entry(commands.append(b"t", 0, records(*values, **producer))))
 
 
-def test_offsets_follow_on_and_batches_keep_their_checksum(tmp_path: Path) -> None:
+def test_offsets_are_consecutive_and_batches_keep_their_checksum(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     assert append(machine, b"a", b"b") == Outcome("", 0)
     assert append(machine, b"c") == Outcome("", 2)
@@ -97,7 +97,7 @@ def test_topic_grows_and_keeps_what_it_holds(tmp_path: Path) -> None:
     assert [partition.end for _, _, partition in again.each()] == [1, 1, 0]
 
 
-def test_reading_is_bounded_and_gives_whole_batches(tmp_path: Path) -> None:
+def test_reads_are_bounded_and_return_complete_batches(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     for number in range(500):
         append(machine, b"%d" % number * 100)
@@ -118,7 +118,7 @@ def test_reading_is_bounded_and_gives_whole_batches(tmp_path: Path) -> None:
     assert found.read(found.end, 100) == b""
 
 
-def test_partition_rolls_into_files_and_comes_back_from_pieces(
+def test_a_partition_rolls_into_several_files_and_is_restored_from_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(partition, "FILE_BYTES", 3000)
@@ -163,7 +163,7 @@ def test_batch_that_is_sent_again_is_not_appended_again(tmp_path: Path) -> None:
     assert append(again, b"c", producer=5, epoch=0, sequence=2) == Outcome("", 2)
 
 
-def test_commands_that_make_no_sense_change_nothing(tmp_path: Path) -> None:
+def test_malformed_commands_change_nothing(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     before = machine.state()
     for data in (b"", b"\x00", b"\x01", b"\x01\x00\x01\x00\x00\x00\x00t", b"\x02\xff\xff", b"\x04abc"):
@@ -172,7 +172,7 @@ def test_commands_that_make_no_sense_change_nothing(tmp_path: Path) -> None:
     assert machine.state() == before
 
 
-def test_registers_compare_before_they_are_written(tmp_path: Path) -> None:
+def test_compare_and_set_writes_only_on_a_match(tmp_path: Path) -> None:
     machine = StateMachine(tmp_path)
     assert machine.apply(entry(commands.kv_cas(b"k", b"old", b"new"))) == Outcome("", 0)
     assert machine.apply(entry(commands.kv_cas(b"k", None, b"1"))) == Outcome("", 1)
@@ -182,7 +182,7 @@ def test_registers_compare_before_they_are_written(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", [b"", b".", b"..", b"a/b", b"a\0", "ü".encode(), b"x" * 250])
-def test_topic_name_that_is_no_file_name_is_refused(name: bytes, tmp_path: Path) -> None:
+def test_a_topic_name_that_is_not_a_valid_file_name_is_rejected(name: bytes, tmp_path: Path) -> None:
     assert not valid_topic(name)
     assert StateMachine(tmp_path).apply(entry(commands.create_topic(name, 1))).error
 
@@ -219,14 +219,14 @@ def test_snapshot_survives_its_file_and_a_damaged_one_is_refused(tmp_path: Path,
             folder.newest()
 
 
-def test_unpacking_rubbish_is_an_error_and_never_endless(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unpacking_corrupt_data_raises(monkeypatch: pytest.MonkeyPatch) -> None:
     for codec in ("gzip", "zstd"):
         with pytest.raises(CorruptError):
             files.unpack(b"rubbish", codec)
         assert files.unpack(files.pack(b"x" * 9999, codec), codec) == b"x" * 9999
 
 
-def test_more_partitions_than_files_may_be_open_stop_nobody(tmp_path: Path) -> None:
+def test_partitions_may_outnumber_the_open_file_limit(tmp_path: Path) -> None:
     used = len(list(Path("/proc/self/fd").iterdir()))
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     machine = machine_with_topic(tmp_path, 200)
@@ -246,7 +246,7 @@ def test_more_partitions_than_files_may_be_open_stop_nobody(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("codec", [0, 1])
-def test_time_is_found_at_the_record_and_without_reading_the_partition(tmp_path: Path, codec: int) -> None:
+def test_a_timestamp_lookup_finds_the_exact_record_without_a_full_scan(tmp_path: Path, codec: int) -> None:
     machine = machine_with_topic(tmp_path)
     times = [1000, 2000, 3000, *(5000 + 10 * number for number in range(3000)), 4000, 90_000]
     for at in range(0, len(times), 3):

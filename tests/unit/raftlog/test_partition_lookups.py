@@ -20,7 +20,7 @@ from raftlog.turns import Turns
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_times_and_places_are_found_after_each_deletion(tmp_path: Path, seed: int) -> None:
+def test_timestamp_and_offset_lookups_are_correct_after_each_deletion(tmp_path: Path, seed: int) -> None:
     rng, partition = random.Random(seed), Partition(tmp_path, OpenFiles(8))
     records: list[tuple[int, int]] = []
     for _ in range(60):

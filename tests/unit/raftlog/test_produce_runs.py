@@ -1,4 +1,4 @@
-"""Pipelined Produce requests share an entry and nobody can tell; producers that wait for answers share a sync."""
+"""Pipelined Produce requests share a log entry transparently, and waiting producers share an fsync."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ def test_a_long_pipeline_is_cut_into_runs_of_bounded_length(tmp_path: Path) -> N
     asyncio.run(run())
 
 
-def test_requests_are_not_joined_while_a_member_could_not_apply_that(tmp_path: Path) -> None:
+def test_requests_are_not_merged_while_a_member_is_too_old_to_apply_them(tmp_path: Path) -> None:
     async def run() -> None:
         async with serving(tmp_path) as broker:
             broker.node.version.own = broker.node.version.needed = Version.GUARDED
@@ -159,7 +159,7 @@ def test_a_run_leaves_the_same_files_as_its_batches_one_by_one(tmp_path: Path) -
     assert states[0] == states[1]
 
 
-def test_proposals_wait_for_as_many_as_were_under_way_but_not_for_ever(
+def test_group_commit_waits_a_bounded_time_for_recent_concurrent_proposals(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:

@@ -45,7 +45,7 @@ def test_refusal_names_what_was_asked_for() -> None:
     assert [(one.name, one.error_code) for one in found.responses] == [("a", REFUSED), ("b", REFUSED)]
 
 
-def test_request_that_kafka_does_not_have_is_answered_too() -> None:
+def test_an_unknown_api_key_or_version_gets_an_error_response() -> None:
     assert refusal(9999, 0, b"", 0) == b"\0\x23"
     assert refusal(3, 999, b"", 0) == b"\0\x23"
 

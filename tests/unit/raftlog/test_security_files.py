@@ -58,7 +58,7 @@ def test_wrong_users_file_is_refused(text: str, mode: int, words: str, tmp_path:
     assert "hunter2" not in str(caught.value)
 
 
-def test_what_is_no_certificate_is_refused(tmp_path: Path) -> None:
+def test_an_invalid_certificate_is_rejected(tmp_path: Path) -> None:
     files = dict.fromkeys(SecuritySettings.model_fields, private(tmp_path, "junk"))
     with pytest.raises(ConfigError, match="cannot use"):
         Credentials(SecuritySettings.model_validate({**files, "peer_name": "p"}))
@@ -82,7 +82,7 @@ def test_users_file_of_the_document_works_with_a_printed_hash(
     assert [user.topics.allows("write", name) for name in (b"invoices-1", b"orders")] == [True, False]
 
 
-def test_an_unknown_user_has_a_salt_as_steady_as_anyones(tmp_path: Path) -> None:
+def test_an_unknown_user_gets_a_stable_salt(tmp_path: Path) -> None:
     path = private(tmp_path, f"[a]\n{HASHED}")
     first, again, other = (Users(path).claimed(name).password.for_scram(SHA_256)[0] for name in "xxy")
     assert first == again != other

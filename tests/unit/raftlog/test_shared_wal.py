@@ -1,4 +1,4 @@
-"""Shards share one write-ahead log: each keeps what it was told is durable, whatever happens to the others."""
+"""Shards share one write-ahead log, and each keeps its durable entries whatever happens to the others."""
 
 from __future__ import annotations
 
@@ -147,7 +147,7 @@ def test_segment_stays_while_one_shard_needs_it_and_no_longer(tmp_path: Path) ->
     assert wal.compact(1, 1) > 10_000
 
 
-def test_shard_whose_snapshot_is_gone_is_refused_though_the_log_has_nothing_of_it(tmp_path: Path) -> None:
+def test_a_shard_with_a_missing_snapshot_is_refused_even_if_its_log_is_empty(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     wal.write(wal.stage([write_of(2, 1, 5)]))
     wal.logs[2].point = SnapshotPoint(5, 1)
@@ -158,7 +158,7 @@ def test_shard_whose_snapshot_is_gone_is_refused_though_the_log_has_nothing_of_i
         open_wal(tmp_path)
 
 
-def test_compacting_again_makes_no_segment_that_writes_would_wait_for(tmp_path: Path) -> None:
+def test_a_repeated_compaction_does_not_roll_a_new_segment(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     wal.write(wal.stage([write_of(0, 1, 5)]))
     wal.logs[0].point = SnapshotPoint(5, 1)
@@ -249,7 +249,7 @@ async def submit_all(writer: LogWriter, first: int, events: list[object]) -> Non
 
 
 @pytest.mark.parametrize("slow_s", [60.0, 0.0], ids=["in place", "in the thread"])
-def test_one_sync_serves_all_shards_before_any_is_told_and_a_failed_one_is_the_last(
+def test_one_fsync_precedes_all_shards_acks_and_none_follows_a_failed_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slow_s: float
 ) -> None:
     wal, events = Wal(tmp_path, store=UUID(int=7), node=1, points=NOWHERE), list[object]()

@@ -187,7 +187,7 @@ def test_offsets_of_a_member_that_has_lost_its_place_are_refused(log: Replicated
     assert not (one.offset(1, 2, "m") or one.offset(2))
 
 
-def test_a_deleted_topic_leaves_the_open_transactions(log: ReplicatedMachines) -> None:
+def test_a_deleted_topic_is_removed_from_open_transactions(log: ReplicatedMachines) -> None:
     one = Producer(log)
     assert not (one.send(0, b"x") or one.add(groups=("g",)) or one.offset(7))
     log.apply(commands.delete_topic(b"t"))

@@ -1,4 +1,4 @@
-"""Clients give way to timers, and requests that are read and written in turns are what kio makes of them at once."""
+"""Client requests yield to timers, and incremental parsing and encoding agree with kio."""
 
 from __future__ import annotations
 

@@ -24,13 +24,13 @@ def test_every_command_has_a_version() -> None:
     assert set(SINCE) == set(CommandCode) - {CommandCode.RAISE_VERSION}
 
 
-def test_versions_before_the_guard_are_told_by_their_flags() -> None:
+def test_versions_without_a_number_are_inferred_from_their_flags() -> None:
     assert version_in({}) == Version.FIRST
     assert version_in({"deletes": True, "compacts": True}) == Version.COMPACTION
     assert version_in({"transacts": True, "version": 9}) == 9
 
 
-def test_a_command_waits_for_every_member_also_one_that_was_never_heard() -> None:
+def test_a_new_command_waits_until_every_members_version_is_known_to_support_it() -> None:
     version = of_three([])
     version.heard[2] = NEWEST
     assert "node 3 is down" in version.refusal(Version.DELETION)
@@ -42,7 +42,7 @@ def test_a_command_waits_for_every_member_also_one_that_was_never_heard() -> Non
     assert version.due() == NEWEST
 
 
-def test_what_the_log_holds_is_recorded_once_and_shuts_older_peers_out() -> None:
+def test_the_logs_command_version_is_recorded_once_and_excludes_older_peers() -> None:
     recorded: list[int] = []
     version = of_three(recorded)
     version.note_entries([Entry(1, 1), Entry(1, 2, bytes((CommandCode.COMPACT,)), EntryKind.CONFIG)])

@@ -41,7 +41,7 @@ def newest(folder: Path) -> Path:
     return max(path for path in folder.glob("*.wal"))
 
 
-def test_everything_written_is_there_after_a_crash(tmp_path: Path) -> None:
+def test_all_written_entries_survive_a_crash(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     batch(wal, 1, 10)
     batch(wal, 11, 5, term=2, commit=9)
@@ -62,7 +62,7 @@ def test_conflicting_entries_replace_their_tail_for_good(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_torn_tail_is_cut_and_whole_batches_stay(tmp_path: Path, seed: int) -> None:
+def test_a_torn_tail_is_truncated_and_complete_batches_stay(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)
     wal = open_wal(tmp_path)
     batch(wal, 1, 8, commit=3)
@@ -113,7 +113,7 @@ def test_damage_in_an_older_segment_is_refused(tmp_path: Path) -> None:
         open_wal(tmp_path)
 
 
-def test_damaged_header_of_a_segment_without_entries_is_no_torn_tail(tmp_path: Path) -> None:
+def test_a_damaged_header_of_an_empty_segment_is_not_a_torn_tail(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     batch(wal, 1, 4, commit=4)
     open_wal(
@@ -202,7 +202,7 @@ def test_log_behaves_as_the_model_does(tmp_path: Path) -> None:
         assert contents(wal) == [(entry.term, entry.index, entry.data) for entry in expected]
 
 
-def test_compaction_gives_the_disk_back(tmp_path: Path) -> None:
+def test_compaction_frees_disk_space(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     for start in range(1, 20_000, 1000):
         batch(wal, start, 1000, size=300)
@@ -261,7 +261,7 @@ def test_log_without_its_snapshot_is_refused(tmp_path: Path) -> None:
         open_wal(tmp_path)
 
 
-def test_full_disk_is_said_to_be_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_gets_a_hint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     wal = open_wal(tmp_path)
 
     def full(*_: object) -> int:

@@ -1,4 +1,4 @@
-"""Anomalies stand in reports with what they mean, and beside a pass with the sentence that they are allowed."""
+"""Reports explain each anomaly, and say so if the isolation level allows it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SKEW = '0 invoke txn\n1 invoke txn\n0 ok txn [["r","x",[]],["append","y",1]]\n1 
     ("level", "allowed"),
     [("snapshot-isolation", "all of them are allowed at snapshot-isolation"), ("serializable", "")],
 )
-def test_anomalies_are_explained_and_those_of_a_pass_are_said_to_be_allowed(level: str, allowed: str) -> None:
+def test_anomalies_are_explained_and_marked_as_allowed_in_a_pass(level: str, allowed: str) -> None:
     result = CheckResult.of(ListAppend(level).check(History(sketch(SKEW)), deadline_ns(20)))
     document = result.to_document()
     assert result.allowed == allowed

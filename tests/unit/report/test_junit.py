@@ -21,7 +21,7 @@ def run(verdict: str, *checks: CheckResult) -> RunReport:
     return run_of("power-off", verdict, *checks, title="Cut the power", duration_s=12.5, acked_lost=1)
 
 
-def test_each_check_and_each_drill_is_a_case_and_only_pass_is_clean() -> None:
+def test_each_check_is_a_test_case_and_every_verdict_but_pass_is_flagged() -> None:
     root = xml.fromstring(
         junit([
             run("fail", check("lost_writes", "fail", "write 3 on node-1 is lost"), check("outage", "pass"),
@@ -47,7 +47,7 @@ def test_each_check_and_each_drill_is_a_case_and_only_pass_is_clean() -> None:
             assert float(case.get("time", "")) >= 0
 
 
-def test_the_time_is_one_that_ci_servers_read_and_figures_are_properties() -> None:
+def test_the_timestamp_is_in_junit_format_and_figures_are_properties() -> None:
     lag = CheckResult("lag", Verdict.PASS, "short", value=0.5, limit=2)
     [suite] = xml.fromstring(junit([run("pass", lag)]).encode())
     assert suite.get("timestamp") == "2026-01-01T00:00:00"
@@ -62,7 +62,7 @@ def test_any_message_of_a_server_makes_valid_xml() -> None:
     assert "<&> ]]>" in told and "\U0001f600" in told
 
 
-def test_much_evidence_is_cut_and_said_to_be() -> None:
+def test_long_evidence_is_truncated_with_a_count() -> None:
     many = [f"lost {i}" for i in range(EVIDENCE_MAX + 5)]
     text = junit([run("fail", check("lost_writes", "fail", *many))])
     assert f"lost {EVIDENCE_MAX - 1}\n" in text and f"lost {EVIDENCE_MAX}\n" not in text

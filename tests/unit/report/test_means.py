@@ -1,4 +1,4 @@
-"""By what a fault was made stands in its record, where a fault says so."""
+"""A fault's record and the report name the mechanism that injected it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.history.history import JSON, FaultRecord
 from outlast.report.html.narrative import story
 
 
-def test_a_record_tells_by_what_its_fault_was_made() -> None:
+def test_a_fault_record_reports_its_mechanisms() -> None:
     mechanisms: dict[str, JSON] = {
         "mechanisms": ["NFQUEUE target before routing in the receiving host"],
         "rules": [1],
@@ -19,12 +19,12 @@ def test_a_record_tells_by_what_its_fault_was_made() -> None:
     assert record.means == ("NFQUEUE target before routing in the receiving host",)
 
 
-def test_a_fault_without_a_choice_tells_nothing() -> None:
+def test_missing_or_malformed_mechanisms_give_an_empty_list() -> None:
     assert FaultRecord("process_kill", ("n1",), 0, 0, 1, 2, True, "").means == ()
     assert FaultRecord("x", ("n1",), 0, 0, 1, 2, True, "", details={"mechanisms": "odd"}).means == ()
 
 
-def test_the_page_and_the_terminal_tell_it() -> None:
+def test_the_timeline_names_the_mechanism_of_a_fault() -> None:
     struck = replace(fault(2.0, "net_delay"), details={"mechanisms": ["a queue"]})
     history = Story([Row(1, 1.0)], faults=[struck, fault(3.0)]).history()
     told = [moment.text for moment in story(history, (), (), 10.0) if moment.kind == "fault"]

@@ -1,4 +1,4 @@
-"""A page is made of whatever a run has left: nothing at all, no final read, a store of an older version."""
+"""Any stored run gets a page, even an empty one, one without a final read, or one from an older version."""
 
 from __future__ import annotations
 
@@ -71,11 +71,11 @@ def test_the_same_run_gives_the_same_page(tmp_path: Path) -> None:
     assert page(folder) == page(folder)
 
 
-def test_no_path_of_the_machine_is_in_a_page_that_is_mailed(tmp_path: Path) -> None:
+def test_a_page_contains_no_local_path(tmp_path: Path) -> None:
     assert str(tmp_path) not in page(stored_run(tmp_path / "run", partition_history()))
 
 
-def test_losses_are_grouped_by_their_story() -> None:
+def test_losses_are_grouped_by_node_timeline_and_cause() -> None:
     (group,) = loss_groups(partition_history())
     assert (group.node, group.timeline, group.cause) == ("pg-node-1", 1, "async")
     assert 4.0 <= group.first_s <= 4.1
@@ -84,7 +84,7 @@ def test_losses_are_grouped_by_their_story() -> None:
     assert group.branched_at
 
 
-def test_the_story_is_in_order_and_a_fault_precedes_what_comes_of_it() -> None:
+def test_the_timeline_is_in_order_and_a_fault_precedes_its_effects() -> None:
     history = partition_history()
     told = story(history, loss_groups(history), (), 17.0)
     texts = [one.text for one in told]
@@ -121,7 +121,7 @@ def test_buckets_hold_every_op_once_and_quantiles_are_real_latencies() -> None:
     assert found.latency_ms["p50"][2] == pytest.approx(np.sort(inside)[int(np.ceil(0.5 * len(inside))) - 1])
 
 
-def test_of_very_many_ops_those_that_matter_are_kept() -> None:
+def test_downsampling_keeps_operations_that_are_lost_unknown_or_near_a_fault() -> None:
     n = OPS_MAX * 3
     at = np.arange(n) / 1000
     lost = np.zeros(n, dtype=np.bool_)
@@ -137,13 +137,13 @@ def test_of_very_many_ops_those_that_matter_are_kept() -> None:
     assert (np.diff(chosen) > 0).all()
 
 
-def test_axes_are_cut_at_round_values() -> None:
+def test_axis_ticks_are_round_values() -> None:
     assert nice_ticks(0, 66, 8) == [0, 10, 20, 30, 40, 50, 60]
     assert time_ticks(0, 1800, 8) == [0, 300, 600, 900, 1200, 1500, 1800]
     assert nice_ticks(5, 5, 3) == [5]
 
 
-def test_a_step_area_is_drawn_where_it_has_height_only() -> None:
+def test_a_step_area_omits_zero_height_steps() -> None:
     frame, scale = TimeFrame(0, 10), Scale(0, 10)
     zero = np.zeros(10)
     assert step_area(frame, scale, 0, 1, zero, zero) == ""
@@ -152,7 +152,7 @@ def test_a_step_area_is_drawn_where_it_has_height_only() -> None:
     assert step_area(frame, scale, 0, 1, one, zero) == "M30000 1000V0H40000V1000H30000Z"
 
 
-def test_a_page_of_a_million_ops_is_small_and_soon_there(tmp_path: Path) -> None:
+def test_the_page_of_a_long_history_is_small_and_renders_quickly(tmp_path: Path) -> None:
     from benchmarks.report import long_history
 
     folder = stored_run(tmp_path / "run", long_history(200_000), [])
@@ -162,7 +162,7 @@ def test_a_page_of_a_million_ops_is_small_and_soon_there(tmp_path: Path) -> None
     assert len(text) < 10_000_000
 
 
-def test_lost_writes_of_another_workload_are_no_appends() -> None:
+def test_appends_are_not_called_lost_if_the_final_read_is_of_another_workload() -> None:
     history = partition_history()
     assert history.final is not None
     final: FinalRead = replace(history.final, values={"register": np.array([1], dtype=np.int64)})

@@ -1,4 +1,4 @@
-"""The picture of a run: who led, when it was broken, which writes were kept and which were lost."""
+"""The text chart of a run: roles, faults, and kept and lost writes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from outlast.history.history import History
 from outlast.report.picture import picture
 
 
-def test_a_partition_is_told_at_a_glance() -> None:
+def test_the_chart_shows_the_roles_fault_and_lost_writes_of_a_partition() -> None:
     """The old primary acknowledges until 7 s, and all of it since 4 s is lost."""
     lines = dict(line.split("  ", 1) for line in picture(partition_history(), width=32)[:-2])
     assert lines["pg-node-1"].strip().startswith("PPPPPPPP")
@@ -19,7 +19,7 @@ def test_a_partition_is_told_at_a_glance() -> None:
     assert "=" in lines["faults"] and not lines["faults"].strip(" =")
 
 
-def test_a_run_without_an_answer_has_no_picture() -> None:
+def test_an_empty_history_has_no_chart() -> None:
     from histories import ops
 
     assert picture(History(ops([]))) == ()

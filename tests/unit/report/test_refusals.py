@@ -42,7 +42,7 @@ MANAGER_KILLED = history(
 )
 
 
-def test_each_reason_is_told_with_how_often_and_when() -> None:
+def test_each_reason_has_its_count_and_time_range() -> None:
     assert [one.to_document() for one in refusals(MANAGER_KILLED)] == [
         {"outcome": "fail", "reason": READ_ONLY, "ops": 3, "first_s": 1.0, "last_s": 9.0},
         {
@@ -55,7 +55,7 @@ def test_each_reason_is_told_with_how_often_and_when() -> None:
     ]
 
 
-def test_the_terminal_the_page_and_the_json_say_so() -> None:
+def test_reasons_appear_in_the_terminal_the_page_and_the_json() -> None:
     run = run_report(MANAGER_KILLED, DOCUMENT, Path("store"))
     out = io.StringIO()
     print_run(Console(file=out, width=200), run)
@@ -68,7 +68,7 @@ def test_the_terminal_the_page_and_the_json_say_so() -> None:
     assert len(run.to_document()["refused"]) == 2  # type: ignore[arg-type]
 
 
-def test_an_op_that_was_never_answered_has_that_for_a_reason() -> None:
+def test_an_unanswered_operation_has_the_reason_no_response() -> None:
     asked = history((0.1, Outcome.OK, ""), (1.0, Outcome.INFO, ""))
     open_ops = replace(asked.ops, complete_ns=np.array([asked.ops.complete_ns[0], NEVER]))
     (found,) = refusals(replace(asked, ops=open_ops))
@@ -81,12 +81,12 @@ def test_a_loopback_address_is_left_out() -> None:
     assert found.reason == "connection failed: FATAL: shutting down"
 
 
-def test_rare_reasons_are_one_line_together() -> None:
+def test_rare_reasons_are_merged_into_one_line() -> None:
     words = [f"reason {'x' * number}" for number in range(1, 31)]
     found = refusals(history(*((number, Outcome.FAIL, word) for number, word in enumerate(words, start=1))))
     assert len(found) == REASONS_MAX + 1
     assert (found[-1].reason, found[-1].ops) == ("other reasons", 30 - REASONS_MAX)
 
 
-def test_where_all_is_acknowledged_nothing_is_said() -> None:
+def test_there_are_no_reasons_if_everything_was_acknowledged() -> None:
     assert refusals(history((0.1, Outcome.OK, ""))) == ()

@@ -1,4 +1,4 @@
-"""Intervals hold what they promise, and tests find what is there."""
+"""Confidence intervals have their stated coverage, and significance tests find real differences."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ def test_the_interval_holds_the_true_rate_in_95_of_100_campaigns(runs: int, rate
     assert sum(chance for chance, is_held in zip(chances, held, strict=True) if is_held) >= 0.95
 
 
-def test_no_failure_is_no_proof_of_none() -> None:
+def test_zero_failures_still_have_a_positive_upper_bound() -> None:
     assert wilson(0, 0) == (0, 1)
     low, high = wilson(0, 60)
     assert low == 0 and 0.05 < high < 0.08
     assert wilson(60, 60) == pytest.approx((1 - high, 1))
 
 
-def test_quantiles_lie_within_their_intervals_which_hold_the_true_ones() -> None:
+def test_quantile_intervals_contain_the_estimate_and_usually_the_true_value() -> None:
     rng, held = random.Random(7), 0
     for _campaign in range(100):
         [median] = quantiles([rng.gauss(20, 2) for _run in range(40)], [0.5])
@@ -37,13 +37,13 @@ def test_quantiles_lie_within_their_intervals_which_hold_the_true_ones() -> None
     assert quantiles([3.0], [0.5, 0.9])[1].high == 3.0
 
 
-def test_fishers_tea_lady_and_a_clear_difference() -> None:
+def test_fishers_test_matches_the_tea_tasting_example_and_finds_a_clear_difference() -> None:
     assert compare_rates(3, 4, 1, 4).p == pytest.approx(34 / 70)
     shown = compare_rates(0, 30, 12, 30)
     assert shown.is_shown and shown.more_runs == 0
 
 
-def test_as_many_more_runs_as_it_says_decide_four_times_in_five() -> None:
+def test_the_suggested_number_of_runs_gives_80_percent_power() -> None:
     undecided = compare_rates(2, 10, 5, 10)
     assert not undecided.is_shown and undecided.more_runs is not None
     runs, rng = 10 + undecided.more_runs, random.Random(7)
@@ -60,7 +60,7 @@ def test_as_many_more_runs_as_it_says_decide_four_times_in_five() -> None:
     assert compare_rates(1, 10, 1, 10).more_runs is None
 
 
-def test_longer_outages_are_told_from_equal_ones() -> None:
+def test_longer_outages_are_distinguished_from_equal_ones() -> None:
     rng = random.Random(7)
     short, alike = ([rng.gauss(20, 1) for _ in range(15)] for _ in range(2))
     assert not compare_values(short, alike).is_shown

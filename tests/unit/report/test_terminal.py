@@ -1,4 +1,4 @@
-"""What a person reads says what the JSON says, and text from outside is never markup."""
+"""The terminal report matches the JSON, and external text is never treated as markup."""
 
 from __future__ import annotations
 

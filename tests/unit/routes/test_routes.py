@@ -1,4 +1,4 @@
-"""What the routes tell their programs, and which routes a cluster has."""
+"""The configuration that routes generate, and which routes a cluster has."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def _all_installed(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("_all_installed")
-def test_a_route_adds_the_services_it_leads_through_and_no_second_one() -> None:
+def test_a_route_adds_its_services_only_once() -> None:
     bare = load_cluster("patroni")
     routed = registry.with_route(bare, "pgbouncer")
     assert [service.kind for service in routed.services] == ["haproxy", "pgbouncer"]
@@ -48,7 +48,7 @@ def test_a_name_that_is_taken_is_not_given_to_a_service() -> None:
     assert [service.name for service in registry.with_route(spec, "haproxy").services] == ["haproxy-2"]
 
 
-def test_a_route_whose_program_is_missing_is_refused_with_what_brings_it(
+def test_a_route_whose_program_is_missing_is_refused_with_an_install_hint(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(shutil, "which", lambda name, path=None: None)
@@ -89,7 +89,7 @@ def test_routes_lead_clients_to_a_role_and_hold_no_password() -> None:
         assert all("password" not in one for one in asked)
 
 
-def test_a_preferred_zone_is_tried_first_and_is_no_obstacle_to_writes() -> None:
+def test_a_preferred_zone_is_tried_first_for_reads_and_does_not_affect_writes() -> None:
     spec = load_cluster("three-zones", ["prefer_zone=c", "services=[{name: h, kind: haproxy}]"])
     a, b, c = (node.address for node in spec.nodes)
     _writes, reads = registry.ROUTES["libpq"].views(spec, {})
@@ -103,7 +103,7 @@ def test_a_preferred_zone_is_tried_first_and_is_no_obstacle_to_writes() -> None:
     ]
 
 
-def test_pgbouncer_is_told_where_to_write_and_read_and_passwords_are_quoted() -> None:
+def test_pgbouncer_gets_write_and_read_targets_and_quoted_passwords() -> None:
     spec = load_cluster("patroni", ["services=[{name: h, kind: haproxy}, {name: p, kind: pgbouncer}]"])
     text = pgbouncer_config(spec, spec.services[1], "/users")
     address = spec.services[0].address
@@ -112,7 +112,7 @@ def test_pgbouncer_is_told_where_to_write_and_read_and_passwords_are_quoted() ->
     assert userlist({'a"b': 'x"y\\z'}) == '"a""b" "x""y\\z"\n'
 
 
-def test_a_check_passes_for_the_role_the_server_has_while_its_word_is_fresh() -> None:
+def test_a_health_check_passes_for_the_servers_role_only_while_the_sample_is_fresh() -> None:
     node = CheckedNode("n", "127.0.0.1", 1, 2)
     health = NodeHealth(node, HealthConfig((node,), "d", "u", "p"))
     assert not health.passes("/primary", 0)

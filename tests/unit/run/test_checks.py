@@ -1,4 +1,4 @@
-"""The table of checks: every limit is held by somebody, every checker of a workload can be made, all is told."""
+"""The table of checks: every limit has a check, and every workload's checkers can be built."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ def names(judged: Terms) -> list[str]:
     return [checker.name for checker in make_checkers(judged)]
 
 
-def test_every_limit_is_held_by_a_check_and_every_check_is_held_to_a_limit_that_exists() -> None:
+def test_checks_and_limits_refer_to_each_other_completely() -> None:
     assert {check.key for check in CHECKS.values() if check.make} - {""} == set(LIMITS)
 
 
-def test_every_checker_that_a_workload_names_is_in_the_table_and_can_be_made() -> None:
+def test_every_checker_that_a_workload_names_can_be_built() -> None:
     known = {check.name for check in CHECKS.values() if check.per is Per.WORKLOAD} | {"restorable"}
     for name, workload in WORKLOADS.items():
         assert set(workload.checkers) <= known, name
         assert len(make_checkers(terms(name))) > len(workload.checkers)
 
 
-def test_a_limit_that_is_stated_adds_its_check_and_false_takes_one_away() -> None:
+def test_a_stated_limit_adds_its_check_and_false_removes_one() -> None:
     usual = ["fault_effects", "lost_writes", "outage", "split_brain"]
     assert names(terms("append")) == [*usual, "still_works", "replicas_equal"]
     assert names(terms("append", replicas_equal=False, still_works=False)) == usual
@@ -48,7 +48,7 @@ def test_a_limit_that_is_stated_adds_its_check_and_false_takes_one_away() -> Non
     ]
 
 
-def test_after_a_mistake_the_restore_says_what_is_lost() -> None:
+def test_the_restore_check_replaces_the_lost_writes_check_after_a_mistake() -> None:
     drill = DrillSpec(
         workload={"append": {}},  # type: ignore[dict-item]
         timeline=({"at": 1, "action": "mistake"},),  # type: ignore[arg-type]
@@ -60,7 +60,7 @@ def test_after_a_mistake_the_restore_says_what_is_lost() -> None:
 
 
 @pytest.mark.parametrize("name", LIMITS)
-def test_a_limit_is_of_its_kind(name: str) -> None:
+def test_a_limit_accepts_only_values_of_its_kind(name: str) -> None:
     kind = LIMITS[name].kind
     right = True if kind is LimitKind.FACT else 1
     parsed = parse_limit(name, right)

@@ -1,4 +1,4 @@
-"""The live file: written by a run, read by whoever looks."""
+"""The live file, in which a run publishes its progress."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def feed(tmp_path: Path) -> LiveFeed:
     )
 
 
-async def test_what_a_run_does_is_read_from_its_labs_folder(tmp_path: Path) -> None:
+async def test_a_runs_progress_is_read_from_its_lab_directory(tmp_path: Path) -> None:
     made = feed(tmp_path)
     async with made.publishing():
         found = read_live(tmp_path / "lab")
@@ -55,7 +55,7 @@ async def test_what_a_run_does_is_read_from_its_labs_folder(tmp_path: Path) -> N
     assert (found.verdict, found.is_running, found.faults_active) == ("pass", False, ())
 
 
-async def test_a_run_that_ends_by_an_error_says_so(tmp_path: Path) -> None:
+async def test_a_run_that_ends_with_an_error_is_published_as_unknown(tmp_path: Path) -> None:
     made = feed(tmp_path)
     with pytest.raises(RuntimeError):
         async with made.publishing():
@@ -65,14 +65,14 @@ async def test_a_run_that_ends_by_an_error_says_so(tmp_path: Path) -> None:
     assert (found.verdict, found.phase) == ("unknown", "ended without a verdict")
 
 
-async def test_a_folder_that_has_gone_ends_no_run(tmp_path: Path) -> None:
+async def test_a_missing_directory_does_not_stop_the_run(tmp_path: Path) -> None:
     made = LiveFeed(tmp_path / "no", tmp_path / "no" / "ops", "lab", "d", "patroni", 1.0, [tmp_path / "nor"])
     async with made.publishing():
         made.begin(now_ns(), ())
         made.publish()
 
 
-def test_a_run_whose_tool_was_killed_does_not_run_for_ever(tmp_path: Path) -> None:
+def test_a_run_with_a_stale_feed_is_not_shown_as_running(tmp_path: Path) -> None:
     live = Live("r", "l", "d", "patroni", "load", now_ns() - 60 * S)
     (tmp_path / FILE).write_text(json.dumps(asdict(live)))
     found = read_live(tmp_path)
@@ -83,7 +83,7 @@ def test_a_run_whose_tool_was_killed_does_not_run_for_ever(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     "text", ["", "{", "[]", "{}", '{"version": 1}', '{"version": 99, "faults": []}', "null"]
 )
-def test_what_is_no_live_file_is_nothing(text: str, tmp_path: Path) -> None:
+def test_an_invalid_live_file_is_ignored(text: str, tmp_path: Path) -> None:
     (tmp_path / FILE).write_text(text)
     assert read_live(tmp_path) is None
     assert read_live(tmp_path / "none") is None

@@ -82,7 +82,7 @@ def test_the_live_outage_is_the_verdicts(
     assert meter.longest_s(end_ns, fault.started_ns) == pytest.approx(verdicts_s, abs=1e-9)
 
 
-def test_time_in_which_no_client_sent_anything_is_no_outage(tmp_path: Path) -> None:
+def test_time_without_requests_is_not_an_outage(tmp_path: Path) -> None:
     meter = OutageMeter(tmp_path, START_NS, [Outage("append")])
     with Recorder(tmp_path / "append", clients=1) as writer:
         for at_ns in (START_NS, START_NS + 9000 * MS):

@@ -1,4 +1,4 @@
-"""What managers and servers said is kept with its times, and quoted where nobody took over."""
+"""Log lines of managers and servers are kept with their times, and quoted if no failover happened."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def written(at: datetime, fraction: str, rest: str) -> str:
     return f"{at:%Y-%m-%d %H:%M:%S}{fraction}{rest}"
 
 
-def test_telling_lines_of_each_program_are_kept_once_with_their_time_and_number(
+def test_relevant_log_lines_are_kept_once_with_their_time_and_count(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     at = datetime.fromtimestamp(time.time(), UTC).replace(microsecond=0)
@@ -105,7 +105,7 @@ def test_a_line_that_returns_after_a_pause_or_names_another_node_is_a_new_event(
     ]
 
 
-def test_the_end_of_a_long_log_is_stored_and_says_what_is_not(
+def test_only_the_end_of_a_long_log_is_stored_and_marked_as_truncated(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     log = tmp_path / "patroni.log"

@@ -1,4 +1,4 @@
-"""What the tool notes of its own machine, and how long a load goes on."""
+"""The overload monitor, and how long a workload continues after its duration."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def kernel(proc: Path, *, pressure_us: int | None, stolen: int = 0, running: int
     return proc
 
 
-async def test_pressure_and_steal_are_noted_from_the_first_moment_to_the_last(tmp_path: Path) -> None:
+async def test_pressure_and_steal_time_are_sampled_at_the_start_and_the_end(tmp_path: Path) -> None:
     watch = OwnWatch(kernel(tmp_path, pressure_us=1_000_000))
     ticks = os.sysconf("SC_CLK_TCK") * (os.cpu_count() or 1)
     async with watch.running():
@@ -44,7 +44,7 @@ async def test_pressure_and_steal_are_noted_from_the_first_moment_to_the_last(tm
     assert (last[1] - first[1], last[2] - first[2]) == (2.5, 2)
 
 
-async def test_a_kernel_without_pressure_says_when_more_could_run_than_there_are_cores(
+async def test_without_psi_the_run_queue_length_gives_the_pressure(
     tmp_path: Path,
 ) -> None:
     watch = OwnWatch(kernel(tmp_path, pressure_us=None, running=1000))
@@ -54,7 +54,7 @@ async def test_a_kernel_without_pressure_says_when_more_could_run_than_there_are
     assert wanted_s == pytest.approx((end_ns - start_ns) / NS_PER_S)
 
 
-async def test_a_loop_that_is_held_up_is_noted(tmp_path: Path) -> None:
+async def test_a_blocked_event_loop_is_recorded(tmp_path: Path) -> None:
     watch = OwnWatch(kernel(tmp_path, pressure_us=0))
     async with watch.running():
         await until_async(lambda: watch.ticks > 0, "a first tick")
@@ -85,14 +85,14 @@ def healed(at_ns: int) -> tuple[FaultRecord, ...]:
     return (FaultRecord(one.fault, one.targets, 0, 0, 0, at_ns, True, ""),)
 
 
-async def test_a_load_goes_on_until_an_acknowledgement_that_is_later_than_a_step_down() -> None:
+async def test_the_workload_continues_until_an_ack_that_follows_the_step_down_time() -> None:
     now = now_ns()
     load = Acks(now - 1, now, now + STEP_DOWN_NS - 1, now + STEP_DOWN_NS, 0)
     await outlast_outage(cast(Load, load), (Outage(limit=20.0),), healed(now), 30.0)
     assert load.looks == [0]
 
 
-async def test_the_checks_of_a_drill_are_those_that_a_load_waits_for() -> None:
+async def test_a_drills_own_checkers_extend_the_workload_until_the_outage_ends() -> None:
     terms = Terms(load_drill("primary-power-off"), 20.0, 1, {})
     now = now_ns()
     load = Acks(now - 1, now + STEP_DOWN_NS, 0)
@@ -100,7 +100,7 @@ async def test_the_checks_of_a_drill_are_those_that_a_load_waits_for() -> None:
     assert load.looks == [0]
 
 
-async def test_a_load_ends_when_the_outage_is_longer_than_it_may_be() -> None:
+async def test_the_workload_ends_once_the_outage_exceeds_its_limit() -> None:
     now = now_ns()
     load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S))
     await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0)
@@ -117,7 +117,7 @@ async def test_on_an_overloaded_machine_an_outage_gets_more_time_to_end(share: f
     assert (load.asked > 1) is waits
 
 
-async def test_where_no_outage_is_judged_or_none_was_healed_a_load_ends_at_its_time() -> None:
+async def test_the_workload_ends_on_time_without_an_outage_check_or_a_healed_fault() -> None:
     load = Acks(0)
     await outlast_outage(cast(Load, load), (), healed(1), 30.0)
     await outlast_outage(cast(Load, load), (Outage(limit=20.0),), (), 30.0)

@@ -17,7 +17,7 @@ def drill(tmp_path: Path, timeline: str) -> DrillSpec:
     return load_drill(str(file))
 
 
-def test_steps_come_in_order_of_time_and_repeated_ones_are_written_out(tmp_path: Path) -> None:
+def test_steps_are_sorted_by_time_and_repeats_are_expanded(tmp_path: Path) -> None:
     plan = make_plan(
         drill(
             tmp_path,
@@ -34,7 +34,7 @@ def test_steps_come_in_order_of_time_and_repeated_ones_are_written_out(tmp_path:
     assert plan[0].params == {"process": "postgres"}
 
 
-def test_what_an_operator_does_is_planned_and_over_at_once(tmp_path: Path) -> None:
+def test_an_operator_action_is_planned_with_no_duration(tmp_path: Path) -> None:
     (step,) = make_plan(drill(tmp_path, "  - {at: 1s, action: switchover}\n"))
     assert (step.fault, step.on, step.heal) == ("switchover", "primary", 0.0)
 
@@ -46,14 +46,14 @@ def test_what_an_operator_does_is_planned_and_over_at_once(tmp_path: Path) -> No
         ("{at: 1s, fault: process_kill, on: primary, params: {proces: etcd}}", "proces"),
     ],
 )
-def test_what_cannot_be_planned_is_refused_with_its_place(tmp_path: Path, entry: str, said: str) -> None:
+def test_an_invalid_step_is_rejected_with_its_location(tmp_path: Path, entry: str, said: str) -> None:
     with pytest.raises(ConfigError, match=said) as caught:
         make_plan(drill(tmp_path, f"  - {entry}\n"))
     assert caught.value.key == "timeline.0"
     assert caught.value.hint
 
 
-def test_each_step_has_choices_of_its_own_that_repeat() -> None:
+def test_each_step_has_its_own_reproducible_random_stream() -> None:
     first = [step_rng(7, 0).random() for _ in range(3)]
     assert first == [first[0]] * 3
     assert step_rng(7, 1).random() != first[0] != step_rng(8, 0).random()

@@ -1,4 +1,4 @@
-"""A program below /tmp comes along; one elsewhere stays where it is."""
+"""A program below /tmp is copied to its host; one elsewhere stays in place."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from pathlib import Path
 from outlast.plugins.postgres.clients.program_files import FILES_MAX, is_hidden, stage_program
 
 
-def test_places_of_a_host_of_its_own_hide_what_is_there() -> None:
+def test_paths_below_tmp_are_hidden_from_a_host() -> None:
     assert is_hidden(Path("/tmp/mine/load.py"))
     assert is_hidden(Path("/tmp"))
     assert not is_hidden(Path("/tmpfoo/load.py"))
     assert not is_hidden(Path("/home/me/load.py"))
 
 
-def test_a_small_folder_comes_along_with_its_modules(tmp_path: Path) -> None:
+def test_a_small_directory_is_copied_with_its_modules(tmp_path: Path) -> None:
     folder = tmp_path / "mine"
     (folder / "lib").mkdir(parents=True)
     (folder / "load.py").write_text("import lib")
@@ -26,7 +26,7 @@ def test_a_small_folder_comes_along_with_its_modules(tmp_path: Path) -> None:
     assert (place / "lib/__init__.py").exists()
 
 
-def test_of_a_big_folder_only_what_is_named_comes_along(tmp_path: Path) -> None:
+def test_only_named_files_are_copied_from_a_large_directory(tmp_path: Path) -> None:
     folder = tmp_path / "big"
     folder.mkdir()
     for number in range(FILES_MAX + 1):
@@ -43,7 +43,7 @@ def test_a_program_elsewhere_is_left_where_it_is() -> None:
     )
 
 
-def test_a_file_named_from_outside_the_folder_is_copied_aside(tmp_path: Path) -> None:
+def test_a_file_outside_the_working_directory_is_copied_separately(tmp_path: Path) -> None:
     script = tmp_path / "load.py"
     script.write_text("")
     words, place = stage_program(["python", str(script)], Path("/usr"), tmp_path / "host")

@@ -27,7 +27,7 @@ def test_a_workload_that_does_not_exist_is_refused_before_there_is_a_lab() -> No
         plan_drill(drill("no-such"), None)
 
 
-def test_a_check_that_does_not_exist_is_refused_with_those_that_do() -> None:
+def test_an_unknown_check_is_rejected_with_the_list_of_checks() -> None:
     with pytest.raises(ConfigError, match="unknown check no_such") as caught:
         plan_drill(drill("append", checks={"no_such": 1}), None)
     assert "acked_lost" in (caught.value.hint or "")

@@ -1,4 +1,4 @@
-"""Members that go on by themselves, as with retention, are compared at one position."""
+"""Members whose state advances on its own, as with retention, are compared at the same position."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ def read(second: Callable[[int], NodeContent]) -> list[NodeContent | None]:
     return asyncio.run(read_contents(two, ["n1", "n2"], 100))
 
 
-def test_an_entry_between_two_reads_is_no_difference() -> None:
+def test_an_entry_applied_between_two_reads_is_not_a_difference() -> None:
     found = read(lambda asked: content("n2", 101, "after") if asked else content("n2", 100, "before"))
     assert found == [content("n1", 101, "after"), content("n2", 101, "after")]
 
 
-def test_a_difference_at_one_position_stands() -> None:
+def test_a_difference_at_the_same_position_is_kept() -> None:
     found = read(lambda asked: content("n2", 101, "after" if asked else "wrong"))
     assert found[1] == content("n2", 101, "wrong")

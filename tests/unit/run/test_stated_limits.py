@@ -206,7 +206,7 @@ def test_a_driver_that_was_asked_for_by_name_and_hangs_fails_while_another_write
     assert findings(history, "drivers", outage_s=10)["outage"].verdict is Verdict.PASS
 
 
-def test_the_pause_of_clients_that_write_in_step_is_no_open_outage():
+def test_the_pause_of_clients_that_write_in_lockstep_is_not_an_open_outage():
     rows = [op("command", n // 3 / 2 + n % 3 / 1000, n) for n in range(120)]
     found = findings(history_of(rows), "command", outage_s=1)["outage"]
     assert (found.verdict, round(found.value, 1)) == (Verdict.PASS, 0.5)
@@ -240,7 +240,7 @@ def test_transfers_on_an_abandoned_timeline_end_no_outage_and_show_two_writers()
     assert (found["split_brain"].verdict, round(found["split_brain"].value)) == (Verdict.FAIL, 2)
 
 
-def test_a_transfer_from_an_empty_account_is_no_error():
+def test_a_transfer_from_an_empty_account_is_not_an_error():
     rows = [op("transfer", n / 10) for n in range(200)] + [
         op("transfer", 5.05, NONE, Outcome.FAIL, error=NO_ROW)
     ]

@@ -56,7 +56,7 @@ def test_one_host_comes_with_one_port_but_a_drill_keeps_both_lists(config_for) -
     assert program_environment(config_for(NODES), ProgramSettings(), is_lab=True)["PGPORT"] == "5432,5432"
 
 
-def test_the_users_own_variable_is_kept_and_reported_as_hers(config_for) -> None:
+def test_the_users_own_variable_is_kept_and_attributed_to_the_user(config_for) -> None:
     settings = ProgramSettings(unassisted=True, env={"PGTARGETSESSIONATTRS": "primary"})
     variables = program_environment(config_for(PRIMARY_NAME), settings, is_lab=True)
     assert target_note(settings, variables) == "you set PGTARGETSESSIONATTRS=primary"

@@ -1,4 +1,4 @@
-"""What nodes hold against what was acknowledged so far, at each look."""
+"""Each validation compares the nodes' rows with the writes acknowledged so far."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def table(tmp_path: Path) -> Table:
     return made
 
 
-def test_rows_as_acknowledged_are_held_look_after_look_whatever_was_sealed(table: Table) -> None:
+def test_correct_rows_pass_repeated_validations(table: Table) -> None:
     assert table.look() is None
     for _ in range(5):
         for _ in range(7):
@@ -96,7 +96,7 @@ def test_rows_as_acknowledged_are_held_look_after_look_whatever_was_sealed(table
         ({30: None}, "row 30 (write_batch_3-row_9) on n1, n2 is missing"),
     ],
 )  # fmt: skip
-def test_a_changed_row_is_told_at_the_next_look(
+def test_a_changed_row_is_reported_at_the_next_validation(
     table: Table, change: dict[int, Row | None], words: str
 ) -> None:
     assert table.look() is None
@@ -112,7 +112,7 @@ def test_a_changed_row_is_told_at_the_next_look(
     assert again == found, "it is wrong for as long as it is so"
 
 
-def test_a_change_that_an_update_of_ours_covers_up_is_told_at_the_next_look(table: Table) -> None:
+def test_a_change_hidden_by_a_later_update_is_reported_at_the_next_validation(table: Table) -> None:
     assert table.look() is None
     row, number, fixed, state, at_us = table.rows[6]
     table.rows[6] = (row, number, fixed, state + 1, at_us)
@@ -122,7 +122,7 @@ def test_a_change_that_an_update_of_ours_covers_up_is_told_at_the_next_look(tabl
     assert "between its insert and its update" in found[0]
 
 
-def test_an_unknown_op_that_came_through_is_read_once_and_then_known(table: Table) -> None:
+def test_an_operation_with_an_unknown_outcome_is_resolved_once(table: Table) -> None:
     table.insert(outcome=Outcome.INFO)
     table.insert(landed=False, outcome=Outcome.INFO)
     table.update(6, outcome=Outcome.INFO)
@@ -133,7 +133,7 @@ def test_an_unknown_op_that_came_through_is_read_once_and_then_known(table: Tabl
     assert table.look() is None
 
 
-def test_a_lost_row_whose_id_another_has_now_is_told(table: Table) -> None:
+def test_a_lost_row_whose_id_was_reused_is_reported(table: Table) -> None:
     table.insert()
     lost = table.rows.pop(31)
     table.recorder.invoke(0, table.recorder.function(INSERT), 99, table.now_ns)
@@ -145,11 +145,11 @@ def test_a_lost_row_whose_id_another_has_now_is_told(table: Table) -> None:
     assert table.look() == ["row 31 (write_batch_4-row_0) is missing, and its ID was reused by another row"]
 
 
-def test_what_was_acknowledged_after_the_look_began_need_not_be_seen_by_it(table: Table) -> None:
+def test_a_write_acknowledged_after_the_validation_began_may_be_absent(table: Table) -> None:
     at_ns = table.now_ns
     table.insert(landed=False)
     assert table.look(at_ns) is None
 
 
-def test_nothing_acknowledged_is_nothing_wrong(tmp_path: Path) -> None:
+def test_an_empty_table_has_no_problems(tmp_path: Path) -> None:
     assert not Table(tmp_path / "soak-writer").look()

@@ -23,7 +23,7 @@ def sample(at: float, writer_s: float, reader_s: float, tool_mib: float = 80) ->
     )
 
 
-def test_shares_are_of_one_core_since_the_start_and_clients_are_summed() -> None:
+def test_cpu_shares_are_relative_to_one_core_and_clients_are_summed() -> None:
     figures = cost_figures([sample(50, 1, 1), sample(100, 2, 3)], s(0))
     assert figures.cpu_share == 0.08
     assert (figures.shares["writer"], figures.shares["readers"]) == (0.02, 0.06)
@@ -40,13 +40,13 @@ def test_a_program_that_grows_has_a_slope_and_one_that_only_warms_up_has_none() 
     assert any("growing by 10 MiB an hour" in line for line in _cost_lines(grows))
 
 
-def test_nothing_seen_is_told_as_that() -> None:
+def test_missing_samples_are_reported_as_none_seen() -> None:
     figures = cost_figures([], s(0))
     assert figures.cpu_share is None
     assert _cost_lines(figures)[0] == "Writer and readers: none seen of a core"
 
 
-def test_a_line_of_the_kernel_gives_time_and_memory_whatever_the_program_is_called() -> None:
+def test_a_proc_stat_line_is_parsed_whatever_the_process_name() -> None:
     line = "42 (a ) b) S " + " ".join(["0"] * 10) + " 150 50 0 0 20 0 1 0 99 0 256 0"
     pid, usage = _usage(line)
     assert (pid, usage.cpu_s) == (42, 2.0)

@@ -1,4 +1,4 @@
-"""Each criterion of a soak, shown to fail on what it is there for."""
+"""Each criterion of a soak fails on the defect that it is meant to detect."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ TWO = (inserted(1, 10), inserted(2, 11), updated(1))
 WHOLE = [row(1, state=300, at_us=5), row(2)]
 
 
-def test_rows_that_are_as_acknowledged_pass() -> None:
+def test_rows_that_match_the_acknowledged_writes_pass() -> None:
     finding = judged(ops_of(*TWO), WHOLE)
     assert finding.verdict is Verdict.PASS
     assert finding.value == 0
@@ -126,7 +126,7 @@ def test_rows_that_are_as_acknowledged_pass() -> None:
         ([*WHOLE, row(3, number=12)], "foreign", "was not written by the workload"),
     ],
 )  # fmt: skip
-def test_a_row_changed_behind_our_back_is_named(held: list[list[int]], kind: str, words: str) -> None:
+def test_a_tampered_row_is_named(held: list[list[int]], kind: str, words: str) -> None:
     finding = judged(ops_of(*TWO), held)
     assert finding.verdict is Verdict.FAIL
     assert finding.anomalies == {kind: 1}
@@ -145,7 +145,7 @@ def test_a_change_that_a_later_update_covers_up_is_found_by_the_hash_before_it()
     assert "between its insert and its update" in finding.evidence[0].message
 
 
-def test_what_is_unknown_may_have_happened_but_explains_no_more_than_it_could_do() -> None:
+def test_an_unknown_outcome_explains_only_changes_that_the_operation_could_make() -> None:
     lost_update = (UPDATE, NONE, Outcome.INFO, 3.0, None)
     ops = ops_of(*TWO, inserted(0, 12, outcome=Outcome.INFO), lost_update)
     explained = [WHOLE[0], row(2, state=1, at_us=6), row(3, number=12)]
@@ -157,7 +157,7 @@ def test_what_is_unknown_may_have_happened_but_explains_no_more_than_it_could_do
     assert again.verdict is Verdict.FAIL, "one update has one moment"
 
 
-def test_a_row_of_somebody_elses_is_found_though_an_update_of_ours_took_it() -> None:
+def test_a_foreign_row_is_found_even_if_the_workload_updated_it() -> None:
     taken = (UPDATE, NONE, Outcome.OK, 2.0, [[3, "-1", "103", "203", "303"]])
     finding = judged(ops_of(*TWO, taken), [*WHOLE, row(3, number=-1, state=300, at_us=6)])
     assert finding.anomalies == {"foreign": 1}
@@ -166,14 +166,14 @@ def test_a_row_of_somebody_elses_is_found_though_an_update_of_ours_took_it() -> 
     )
 
 
-def test_an_insert_whose_end_is_unknown_explains_one_row_and_no_copy_of_it() -> None:
+def test_an_insert_with_an_unknown_outcome_explains_one_row_but_not_a_duplicate() -> None:
     ops = ops_of(*TWO, inserted(0, 12, outcome=Outcome.INFO))
     finding = judged(ops, [*WHOLE, row(3, number=12), row(4, number=12)])
     assert finding.anomalies == {"foreign": 1}
     assert "row 4 (write_batch_1-row_2) on n1, n2 is duplicated" in finding.evidence[0].message
 
 
-def test_an_unknown_update_explains_no_row_behind_one_that_it_would_have_taken_first() -> None:
+def test_an_unknown_update_does_not_explain_a_row_updated_out_of_order() -> None:
     """Somebody marks a row as updated just when an update of ours is cut off by a failover."""
     ops = ops_of(inserted(1, 10), inserted(2, 11), (UPDATE, NONE, Outcome.INFO, 3.0, None))
     finding = judged(ops, [row(1), row(2, state=1, at_us=6)])
@@ -221,7 +221,7 @@ def test_an_error_counts_unless_a_fault_was_under_way() -> None:
     assert nothing.verdict is Verdict.INVALID
 
 
-def test_a_promotion_that_nobody_asked_for_is_named() -> None:
+def test_an_unplanned_promotion_is_named() -> None:
     def leads(at: float, node: str, timeline: int) -> NodeObservation:
         return NodeObservation(s(at), node, "node", "primary", timeline, 0)
 
@@ -267,13 +267,13 @@ def test_every_criterion_passes_on_a_good_soak_and_has_a_margin() -> None:
         ("validations", {"validations": [(20.0, replace(EQUAL, nodes={"n1": None}))] * 2}),
     ],
 )  # fmt: skip
-def test_each_criterion_fails_on_what_it_is_there_for(criterion: str, changed: dict[str, object]) -> None:
+def test_each_criterion_fails_alone_on_its_own_defect(criterion: str, changed: dict[str, object]) -> None:
     found = counted(**changed)
     assert found[criterion].verdict is Verdict.FAIL
     assert [name for name, one in found.items() if one.verdict is Verdict.FAIL] == [criterion]
 
 
-def test_an_interrupted_soak_fails_on_the_busiest_machine_too_and_one_that_was_too_slow_does_not() -> None:
+def test_overload_excuses_a_slow_soak_but_not_an_interrupted_one() -> None:
     busy = Lateness(((s(0), 0.0, 0.0), (s(60), 59.0, 0.0)))
     found = counted(
         ran_s=31.0, ended=INTERRUPTED, ill=("n2",), validations=[(20.0, EQUAL)], faults=[failover(20, 25)]
@@ -284,7 +284,7 @@ def test_an_interrupted_soak_fails_on_the_busiest_machine_too_and_one_that_was_t
     assert set(verdicts.values()) == {Verdict.INVALID}
 
 
-def test_a_validation_that_compared_nothing_is_none_and_not_an_unequal_one() -> None:
+def test_a_validation_that_compared_nothing_is_neither_counted_nor_unequal() -> None:
     nobody = Validation(
         None, {"n1": None, "n2": None}, unseen=("no node takes writes: pg-node-1 is stopped",)
     )
@@ -298,7 +298,7 @@ def test_a_validation_that_compared_nothing_is_none_and_not_an_unequal_one() -> 
     assert validation_document(40.0, EQUAL)["equal"] is True
 
 
-def test_the_fewest_healthy_nodes_are_counted_and_the_others_named() -> None:
+def test_the_minimum_of_healthy_nodes_is_reported_and_unhealthy_ones_are_named() -> None:
     found = counted(validations=[(20.0, replace(EQUAL, ill=("n2",))), (40.0, EQUAL)])["nodes_healthy"]
     assert found.summary == "at least 1 of 2 nodes were healthy at every validation"
     assert found.evidence[0].message == "at 20 s: n2 not healthy"
@@ -308,7 +308,7 @@ def shown(name: str, *, lsn: int | None, state: str = "running", healthy: bool =
     return NodeView(name, Role.STANDBY, "", 5432, None, state, healthy, lsn=lsn)
 
 
-def test_of_standbys_whose_primary_was_killed_only_the_dead_one_is_not_healthy() -> None:
+def test_only_the_dead_node_is_unhealthy_after_the_primary_is_killed() -> None:
     """Nobody streams then, and no primary says anything of them."""
     nodes = (shown("n1", lsn=None, state="unreachable"), shown("n2", lsn=7), shown("n3", lsn=7))
     view = ClusterView(False, None, nodes, "no node accepts writes")
@@ -318,7 +318,7 @@ def test_of_standbys_whose_primary_was_killed_only_the_dead_one_is_not_healthy()
     )
 
 
-def test_a_failover_is_told_everywhere_by_when_it_was_asked_for(tmp_path: Path) -> None:
+def test_a_failover_is_timed_from_its_request(tmp_path: Path) -> None:
     spec = load_cluster("patroni")
     rotation = Rotation(
         cast(Cluster, SimulatedCluster(spec, tmp_path)), lambda *_words: None, lambda _node: None
@@ -331,7 +331,7 @@ def test_a_failover_is_told_everywhere_by_when_it_was_asked_for(tmp_path: Path) 
     assert told.promoted_s == record.params["promoted_s"]
 
 
-def test_a_summary_tells_what_nodes_were_in_the_run_and_not_in_the_preset() -> None:
+def test_the_summary_shows_actual_roles_instead_of_the_presets() -> None:
     primary, standby, reads = (NodeSpec(name=role, role=role) for role in ("primary", "standby", "read-only"))
     assert role_words(primary, "primary", "primary") == "Primary"
     assert role_words(primary, "primary", "read-only") == "Standby (Primary at the start)"
@@ -339,7 +339,7 @@ def test_a_summary_tells_what_nodes_were_in_the_run_and_not_in_the_preset() -> N
     assert role_words(standby, "standby", None) == "Standby (Primary at the start)"
 
 
-def test_what_was_never_measured_is_said_in_words() -> None:
+def test_an_unmeasured_figure_is_explained_instead_of_printed_as_none() -> None:
     nothing = WriterLatency(None, None, 0)
     cost = cost_figures([], s(0))
     figures = SoakFigures(SoakTimes(), "ended early", "n1", None, (), (), nothing, nothing, {}, cost, {})
@@ -348,11 +348,11 @@ def test_what_was_never_measured_is_said_in_words() -> None:
     assert not [line for line in lines if re.search(r"none (ms|MiB|s)\b", line)]
 
 
-def test_a_soak_without_failovers_has_no_figures_of_them() -> None:
+def test_a_soak_without_failovers_has_no_failover_figures() -> None:
     assert failover_figures(history()) == ()
 
 
-def test_figures_say_the_outage_of_each_failover_and_what_readers_cost() -> None:
+def test_figures_give_each_failovers_outage_and_the_latency_with_and_without_readers() -> None:
     rows = [
         inserted(
             number,

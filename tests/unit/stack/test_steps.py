@@ -94,7 +94,7 @@ def commands_for(settings: dict[str, object]) -> str:
     return "\n".join(commands)
 
 
-def test_the_steps_name_her_unit_and_check_the_watchdog_before_they_require_it() -> None:
+def test_the_steps_name_the_users_unit_and_check_the_watchdog_before_requiring_it() -> None:
     shutil.copytree(EXAMPLE, "prod")
     for host in Path("prod").glob("db*"):
         unit, preset = (
@@ -120,7 +120,7 @@ def test_the_steps_name_her_unit_and_check_the_watchdog_before_they_require_it()
     assert sorted(order, key=commands.index) == order
 
 
-def test_the_steps_follow_her_version_of_patroni() -> None:
+def test_the_steps_follow_the_users_version_of_patroni() -> None:
     shutil.copytree(EXAMPLE, "prod")
     Path("prod/versions.txt").write_text("".join(f"db{n} patroni: patroni 2.1.4\n" for n in (1, 2, 3)))
     commands = commands_for({"patroni.primary_start_timeout": 0, "patroni.failsafe_mode": True})

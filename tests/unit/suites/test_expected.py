@@ -1,4 +1,4 @@
-"""A known weakness that is found is a suite's expected outcome; anything else that is wrong never is."""
+"""A suite passes when it reproduces a known weakness, and fails on any other problem."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def outcome(report: RunReport) -> str:
     return report.expectation.outcome
 
 
-def test_the_weakness_found_is_the_expected_outcome_and_the_runs_own_verdict_stays_visible() -> None:
+def test_a_reproduced_weakness_passes_and_the_runs_own_verdict_stays_visible() -> None:
     report = tell(run("fail", lost_writes="fail", outage="pass"), MUST)
     assert report.verdict == "pass"
     assert outcome(report) == FOUND
@@ -62,14 +62,14 @@ def test_the_weakness_found_is_the_expected_outcome_and_the_runs_own_verdict_sta
     assert document["expected"]["checks"] == ["lost_writes", "split_brain"]
 
 
-def test_what_is_wrong_beside_the_weakness_fails_the_suite() -> None:
+def test_a_failure_beyond_the_weakness_fails_the_suite() -> None:
     report = tell(run("fail", lost_writes="fail", read_errors="fail"), MUST)
     assert report.verdict == "fail"
     assert "read_errors" in outcome(report)
     assert "<failure" in junit([report])
 
 
-def test_what_a_busy_machine_kept_from_being_judged_makes_a_weakness_no_less_found() -> None:
+def test_a_check_invalidated_by_overload_does_not_hide_a_reproduced_weakness() -> None:
     lost, outage = run("fail", lost_writes="fail", outage="invalid").checks
     report = tell(run_of("d", "fail", lost, replace(outage, obstacle="overload")), MUST)
     assert (report.verdict, outcome(report)) == ("pass", FOUND)
@@ -85,7 +85,7 @@ def test_a_run_that_proves_nothing_is_not_the_expected_finding() -> None:
     ("name", "verdict"),
     [("fault_effects", "invalid"), ("fault_effects", "unknown"), ("experiment", "invalid")],
 )
-def test_a_weakness_is_not_found_by_an_experiment_that_went_wrong(name: str, verdict: str) -> None:
+def test_an_invalid_experiment_does_not_reproduce_a_weakness(name: str, verdict: str) -> None:
     report = tell(run("fail", 0, lost_writes="fail", **{name: verdict}), MUST)
     assert (report.verdict, outcome(report)) == (verdict, UNPROVEN)
     assert f"{name} it was" in report.checks[0].summary
@@ -102,7 +102,7 @@ def test_a_known_defect_that_is_not_found_fails_the_track_record_and_nothing_els
     assert tell(run("pass", lost_writes="pass"), LOSS).verdict == "pass"
 
 
-def test_an_anomaly_that_is_not_of_the_weakness_fails_the_suite() -> None:
+def test_an_anomaly_outside_the_weakness_fails_the_suite() -> None:
     fork = Expected(("long_fork", "rw_register"), "orders differ", must=True, anomalies=LONG_FORK)
     report = run("fail", long_fork="fail", rw_register="fail")
 
@@ -114,24 +114,24 @@ def test_an_anomaly_that_is_not_of_the_weakness_fails_the_suite() -> None:
     assert tell(showing(G_nonadjacent=3, G1a=1), fork).verdict == "fail"
 
 
-def test_a_weakness_with_an_outcome_of_its_own_must_show_that_outcome() -> None:
+def test_a_weakness_with_a_required_outcome_must_show_it() -> None:
     own = Expected((), "it warns", must=True, told="local")
     assert outcome(tell(run("pass", local=8, lost_writes="pass"), own)) == TOLD
     assert tell(run("pass", local=0, lost_writes="pass"), own).verdict == "fail"
     assert tell(run("fail", local=8, lost_writes="fail"), own).verdict == "fail"
 
 
-def test_where_nothing_is_expected_nothing_is_changed() -> None:
+def test_a_report_without_an_expectation_is_unchanged() -> None:
     report = run("fail", lost_writes="fail")
     assert judged(report, None) is report
 
 
-def test_what_was_skipped_stays_skipped_whatever_was_expected() -> None:
+def test_a_skipped_report_stays_skipped() -> None:
     skipped = SkippedReport("d", "t", "it needs root")
     assert judged(skipped, MUST) is skipped
 
 
-def test_weaknesses_are_of_drills_that_there_are_and_of_settings_that_have_them() -> None:
+def test_weaknesses_name_existing_drills_and_apply_only_to_affected_settings() -> None:
     assert {one.drill for system in SYSTEMS.values() for one in system.weaknesses} <= set(drill_names())
     for name in ("patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool"):
         assert expected_of("archive-gap", load_cluster(name)) is not None, name

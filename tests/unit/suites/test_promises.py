@@ -1,4 +1,4 @@
-"""Whoever promises a failover shows the change of leader."""
+"""A drill that promises a failover must check that the leader changed."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ def promises(path: Path) -> bool:
 PROMISING = [path for path in DRILLS if promises(path) and path.stem not in CONDITIONAL]
 
 
-def test_there_are_such_drills() -> None:
+def test_drills_that_promise_a_failover_are_found() -> None:
     assert len(PROMISING) > 15
     assert {"failover-under-load", "switchover", "raft-leader-kill"} <= {path.stem for path in PROMISING}
 
 
 @pytest.mark.parametrize("path", PROMISING, ids=lambda path: path.stem)
-def test_a_drill_that_promises_a_failover_wants_each_change_of_leader(path: Path) -> None:
+def test_a_drill_that_promises_a_failover_checks_each_leader_change(path: Path) -> None:
     drill = load_drill(path.stem)
     promised = max(
         1, sum(1 for step in drill.timeline if step.heal == "after_failover" or step.action == "switchover")

@@ -46,13 +46,13 @@ def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
         )
 
 
-def test_an_unknown_suite_is_refused_with_those_there_are() -> None:
+def test_an_unknown_suite_is_rejected_with_the_list_of_suites() -> None:
     with pytest.raises(ConfigError) as caught:
         load_suite("zzz")
     assert "failover" in (caught.value.hint or "")
 
 
-async def test_a_suite_that_is_stopped_ends_early_with_what_there_is(tmp_path: Path) -> None:
+async def test_an_interrupted_suite_reports_its_partial_results(tmp_path: Path) -> None:
     """No lab is needed: the second check is where it is stopped, and whatever comes after has no turn."""
     shown: list[Any] = []
 
@@ -140,7 +140,7 @@ async def test_a_suite_is_invalid_when_a_machine_of_an_attached_cluster_cannot_b
     assert "publickey" in junit(report.members)
 
 
-async def test_whatever_a_member_does_the_suite_ends_with_the_verdicts_it_has(tmp_path: Path) -> None:
+async def test_a_test_that_raises_does_not_stop_the_suite_and_its_result_is_stored(tmp_path: Path) -> None:
     """Each way a member can end by an error: all is told, and what failed is stored."""
     folders = (tmp_path / str(number) for number in range(9))
     errors = (
@@ -177,7 +177,7 @@ async def test_whatever_a_member_does_the_suite_ends_with_the_verdicts_it_has(tm
     assert documents[-1]["store"] is None
 
 
-async def test_a_lab_that_cannot_be_removed_takes_no_verdict_with_it(tmp_path: Path) -> None:
+async def test_a_failed_lab_removal_is_recorded_instead_of_raised(tmp_path: Path) -> None:
     labs = SuiteLabs("x", RunRequest(seed=1))
     stack = AsyncExitStack()
     stack.push_async_callback(AsyncMock(side_effect=HostError("its init will not end")))
@@ -195,7 +195,7 @@ def test_a_skipped_member_is_skipped_in_junit_too() -> None:
     assert skipped.get("message") == "it needs root"
 
 
-async def test_a_setting_is_held_against_the_system_of_the_drills_not_the_default() -> None:
+async def test_overrides_are_validated_against_the_drills_system() -> None:
     asked = RunRequest(seed=1, overrides=("shards=6",))
     with patch.object(SuiteLabs, "cluster", AsyncMock(side_effect=UnavailableError("no lab"))):
         report = await run_suite(load_suite("raft-recovery"), asked, lambda _member: None)

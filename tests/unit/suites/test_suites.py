@@ -1,4 +1,4 @@
-"""The suites that come with Outlast: what they are made of, and that each can be told of."""
+"""The shipped suites: their contents and their helper checks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from outlast.plugins.postgres.suites.queries import same_everywhere
         ("takeover", {"takeover"}),
     ],
 )  # fmt: skip
-def test_the_documents_suites_have_their_members(name: str, members: set[str]) -> None:
+def test_the_documented_suites_contain_their_tests(name: str, members: set[str]) -> None:
     suite = load_suite(name)
     assert members <= {*suite.drills, *(check.name for check in suite.checks)}
     assert suite.title
@@ -38,14 +38,14 @@ def test_a_figure_beyond_its_limit_fails_and_shows_its_margin() -> None:
     assert within_limit("rows", 10, 10, "rows", at_least=True).verdict is Verdict.PASS
 
 
-def test_a_node_that_shows_something_else_or_nothing_fails() -> None:
+def test_a_node_with_a_different_or_missing_result_fails() -> None:
     rows = {"a": (10,), "b": (9,)}
     assert same_everywhere("rows", rows, (10,), 2, "ten rows").verdict is Verdict.FAIL
     assert same_everywhere("rows", {"a": (10,)}, (10,), 2, "ten rows").verdict is Verdict.FAIL
     assert same_everywhere("rows", {"a": (10,), "b": (10,)}, (10,), 2, "ten rows").verdict is Verdict.PASS
 
 
-def test_an_error_that_no_failover_explains_is_not_among_the_expected() -> None:
+def test_only_errors_that_a_failover_explains_are_expected() -> None:
     assert EXPECTED_ERRORS.search('ERROR:  replication slot "pgautofailover_standby_2" does not exist')
     assert not EXPECTED_ERRORS.search("ERROR:  invalid page in block 3 of relation base/5/16384")
     assert not EXPECTED_ERRORS.search(
@@ -53,7 +53,7 @@ def test_an_error_that_no_failover_explains_is_not_among_the_expected() -> None:
     )
 
 
-def test_a_drill_that_takes_a_route_has_what_the_route_leads_through() -> None:
+def test_the_application_suite_uses_the_haproxy_and_pgbouncer_routes() -> None:
     suite = load_suite("application")
     found = {name: load_drill(name).route for name in suite.drills}
     assert set(found.values()) == {"haproxy", "pgbouncer"}

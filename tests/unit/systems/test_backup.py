@@ -1,4 +1,4 @@
-"""What servers are told of the archive, and which versions and targets can be had."""
+"""Archive settings, supported versions, and the choice of a backup for a restore target."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def _programs(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     yield
 
 
-def test_every_server_archives_by_one_command_that_a_host_fills_in() -> None:
+def test_one_archive_command_serves_every_host() -> None:
     spec = backup.with_archive(load_cluster("patroni", ["backup=on"]), FOLDER)
     told = server_parameters(spec)
     assert told["archive_mode"] == "on"
@@ -47,7 +47,7 @@ def test_odd_folders_are_quoted_for_the_shell_and_for_postgresql() -> None:
     assert "'--config=/state/50%% of it/backups/pgbackrest.conf'" in command
 
 
-def test_a_persons_own_parameters_outrank_ours_and_without_backup_nothing_changes() -> None:
+def test_user_parameters_override_the_archive_defaults_and_backup_off_changes_nothing() -> None:
     own = load_cluster("patroni", ["backup=on", "postgresql.parameters.archive_command=/bin/true"])
     assert server_parameters(backup.with_archive(own, FOLDER))["archive_command"] == "/bin/true"
     plain = load_cluster("patroni")
@@ -67,7 +67,7 @@ def made(label: str, minutes_ago: int) -> Backup:
     return Backup(label, "full", at, at, 1, 1, "a", "b")
 
 
-def test_a_time_is_restored_from_the_last_backup_that_had_ended_by_then() -> None:
+def test_a_restore_to_a_time_uses_the_last_backup_completed_before_it() -> None:
     there = (made("one", 30), made("two", 10))
 
     def at(minutes_ago: int) -> list[str]:

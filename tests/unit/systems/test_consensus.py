@@ -1,4 +1,4 @@
-"""raftlog and etcd as systems: their config, what they promise, and whom a set of members follows."""
+"""raftlog and etcd as systems: their configuration, predicted outage, leader and health."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def look(
 
 @pytest.mark.parametrize("nodes", [1, 3, 5])
 @pytest.mark.parametrize("profile", ["default", "fast"])
-def test_raftlog_takes_the_config_that_is_written_for_it(nodes: int, profile: str, tmp_path: Path) -> None:
+def test_raftlog_loads_the_generated_config(nodes: int, profile: str, tmp_path: Path) -> None:
     from raftlog import config
 
     spec = load_cluster("raftlog", [f"nodes={nodes}", f"profile={profile}"])
@@ -38,7 +38,7 @@ def test_raftlog_takes_the_config_that_is_written_for_it(nodes: int, profile: st
         assert read.profile == {"default": "default", "fast": "tuned"}[profile]
 
 
-def test_without_the_optional_packages_raftlog_is_refused_with_what_brings_them(
+def test_missing_raftlog_packages_are_reported_with_the_install_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(extras.EXTRAS, "raftlog", ("kio_that_nobody_has",))
@@ -48,13 +48,13 @@ def test_without_the_optional_packages_raftlog_is_refused_with_what_brings_them(
     assert extras.install_command("raftlog") in reason
 
 
-def test_tls_is_refused_where_it_is_not_spoken() -> None:
+def test_tls_is_refused_for_raftlog() -> None:
     assert system.RaftlogSystem().unavailable_reason(load_cluster("raftlog", ["tls=on"])) == (
         "this version of Outlast does not support TLS for raftlog; set tls=off"
     )
 
 
-def test_an_etcd_that_is_asked_for_and_absent_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_system_etcd_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shutil.which", lambda _name, path: None)
     with pytest.raises(UnavailableError):
         etcd_program("machine")
@@ -75,18 +75,18 @@ def test_the_script_that_the_wheel_puts_beside_python_is_not_the_machines_etcd(
         etcd_program("machine")
 
 
-def test_what_the_timing_promises_follows_the_profile() -> None:
+def test_the_fast_profile_predicts_a_shorter_outage() -> None:
     for preset, model in (("raftlog", settings.outage_model), ("etcd", etcd.outage_model)):
         slow, fast = model(load_cluster(preset)), model(load_cluster(preset, ["profile=fast"]))
         assert fast.outage_s < slow.outage_s
 
 
-def test_of_two_who_say_that_they_lead_the_newer_term_counts() -> None:
+def test_the_leader_with_the_newer_term_wins() -> None:
     assert newest_leader({"a": look("a", 3), "b": look("b", 4), "c": None}) == "b"
     assert newest_leader({"a": look("b", 3), "b": None}) is None
 
 
-def test_what_keeps_a_group_from_being_whole_is_said() -> None:
+def test_the_reason_that_a_group_is_unhealthy_is_reported() -> None:
     whole = {"a": look("a"), "b": look("a"), "c": look("a")}
     assert _missing(whole, "a") == ""
     assert _missing({"a": look(""), "b": None}, None) == "the cluster has no leader"

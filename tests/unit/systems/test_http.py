@@ -1,4 +1,4 @@
-"""HTTP over a connection of its own: one request, one answer, and never longer than it was told."""
+"""The small HTTP client: responses, timeouts and connection reuse."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ async def serve(answer: bytes, *, closes: bool) -> tuple[asyncio.Server, int]:
     return server, server.sockets[0].getsockname()[1]
 
 
-async def test_a_server_that_keeps_connections_is_told_not_to() -> None:
+async def test_a_request_asks_the_server_to_close_the_connection() -> None:
     server, port = await serve(b'HTTP/1.1 200 OK\r\n\r\n{"a": 1}', closes=True)
     async with server:
         answer = await request(None, ("127.0.0.1", port), "GET", "/", timeout_s=2)
         assert (answer.status, answer.body) == (200, {"a": 1})
 
 
-async def test_a_server_that_hangs_is_given_up_in_time() -> None:
+async def test_a_request_to_a_hanging_server_times_out() -> None:
     server, port = await serve(b"", closes=False)
     start = time.monotonic()
     with pytest.raises(TimeoutError):
@@ -43,7 +43,7 @@ async def test_a_server_that_hangs_is_given_up_in_time() -> None:
     server.close()
 
 
-async def test_what_is_no_http_is_an_error_of_the_connection() -> None:
+async def test_a_response_that_is_not_http_raises_a_connection_error() -> None:
     server, port = await serve(b"hello", closes=True)
     async with server:
         with pytest.raises(ConnectionError):

@@ -1,4 +1,4 @@
-"""A PostgreSQL says itself which parameters it refuses, before there is a lab."""
+"""PostgreSQL itself validates parameters before a lab is created."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def spec_with(preset: str = "streaming", **parameters: str | int) -> ClusterSpec
     )
 
 
-def test_sound_parameters_are_taken() -> None:
+def test_valid_parameters_are_accepted() -> None:
     assert refused_parameters(spec_with(work_mem="8MB", jit="off", checkpoint_timeout=30)) is None
 
 
@@ -33,7 +33,9 @@ def test_sound_parameters_are_taken() -> None:
         ("wal_keep_segments", "8", 'unrecognized configuration parameter "wal_keep_segments"'),
     ],
 )
-def test_what_the_program_refuses_is_refused_in_its_words(name: str, value: str, reason: str) -> None:
+def test_a_parameter_that_postgresql_rejects_is_refused_with_its_error(
+    name: str, value: str, reason: str
+) -> None:
     refusal = system("streaming").illegal(spec_with(**{name: value}))
     assert refusal is not None
     assert reason in refusal

@@ -50,7 +50,7 @@ def test_a_setting_that_this_patroni_would_ignore_is_refused(
 
 
 @pytest.mark.parametrize(("source", "has"), [("get('primary_race_backoff')", True), (None, False)])
-def test_a_build_of_the_main_branch_is_told_by_its_source(
+def test_a_main_branch_builds_features_are_detected_from_its_source(
     tmp_path: Path, source: str | None, has: bool
 ) -> None:
     spec = built(tmp_path, "4.1.4", source, "patroni.primary_race_backoff=5")

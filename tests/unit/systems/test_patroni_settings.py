@@ -1,4 +1,4 @@
-"""What Patroni is told follows from the spec, and what it would silently change is refused."""
+"""Patroni's configuration follows the spec, and values that it would silently change are refused."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ def member(spec: ClusterSpec) -> settings.Document:
     ("sync", "mode", "strict"),
     [("off", False, False), ("on", True, False), ("strict", True, True), ("quorum", "quorum", False)],
 )
-def test_sync_is_said_in_patronis_own_terms(sync: str, mode: object, strict: bool) -> None:
+def test_sync_modes_map_to_patronis_settings(sync: str, mode: object, strict: bool) -> None:
     document = settings.dynamic_document(ClusterSpec(sync=sync), settings.BRING_UP_TIMING)
     assert (document["synchronous_mode"], document["synchronous_mode_strict"]) == (mode, strict)
 
 
-def test_the_model_is_the_sum_of_the_timing_in_force() -> None:
+def test_the_predicted_outage_follows_the_effective_timeouts() -> None:
     assert settings.outage_model(ClusterSpec()).outage_s == 45
     assert settings.outage_model(ClusterSpec(profile="fast")).outage_s == 26
     assert settings.outage_model(ClusterSpec(patroni={"ttl": 40})).outage_s == 55
@@ -43,7 +43,7 @@ def test_the_model_is_the_sum_of_the_timing_in_force() -> None:
 @pytest.mark.parametrize(
     "own", [{"ttl": 5}, {"loop_wait": 0}, {"retry_timeout": 2}, {"loop_wait": 20}, {"ttl": "x"}]
 )
-def test_timing_that_patroni_would_raise_silently_is_refused(own: dict[str, object]) -> None:
+def test_timing_that_patroni_would_silently_adjust_is_refused(own: dict[str, object]) -> None:
     assert settings.illegal_timing(ClusterSpec(patroni=own))
     assert not settings.illegal_timing(ClusterSpec())
 
@@ -61,7 +61,7 @@ def test_what_patroni_s_own_validator_refuses_is_refused(own: dict[str, object],
     assert words in settings.refused_settings(ClusterSpec(patroni=own))
 
 
-def test_what_patroni_s_own_validator_takes_is_taken() -> None:
+def test_settings_that_patronis_validator_accepts_are_accepted() -> None:
     for own in (
         {},
         {"maximum_lag_on_failover": 0, "postgresql": {"use_pg_rewind": True}, "log": {"level": "DEBUG"}},
@@ -75,7 +75,7 @@ def test_the_refusal_says_what_patroni_would_run_with() -> None:
     assert "it would silently use ttl 30, loop_wait 6, retry_timeout 12" in said
 
 
-def test_a_persons_own_settings_go_where_patroni_reads_them() -> None:
+def test_user_settings_go_to_the_dynamic_or_the_local_configuration() -> None:
     spec = ClusterSpec(patroni={"failsafe_mode": True, "log": {"level": "DEBUG"}})
     assert settings.dynamic_document(spec, settings.BRING_UP_TIMING)["failsafe_mode"] is True
     assert member(spec)["log"] == {"level": "DEBUG"}
@@ -89,7 +89,7 @@ def test_a_watchdog_is_required_once_it_is_on() -> None:
     assert (guarded["mode"], guarded["driver"]) == ("required", "testing")
 
 
-def test_a_priority_decides_who_is_promoted_and_so_who_is_waited_for() -> None:
+def test_a_priority_sets_both_the_failover_and_the_sync_priority() -> None:
     spec = ClusterSpec(
         nodes=[{"name": "a", "role": "primary", "priority": 80}, {"name": "b", "role": "standby"}]
     )
@@ -121,7 +121,7 @@ def test_a_read_only_node_is_never_promoted_nor_waited_for() -> None:
     assert document["tags"] == {"nofailover": True, "nosync": True}
 
 
-def test_the_watchdog_reads_patronis_orders() -> None:
+def test_the_watchdog_parses_patronis_commands() -> None:
     assert read_orders(b"Ctimeout=15\n1", 60) == (True, 15)
     assert read_orders(b"1", 15) == (True, 15)
     assert read_orders(b"1V", 15) == (False, 15)
@@ -161,7 +161,7 @@ def test_tags_that_cannot_be_followed_are_refused_before_there_is_a_lab(spec: Cl
         nodes(sync="on"),
     ],
 )
-def test_tags_that_patroni_knows_are_taken(spec: ClusterSpec) -> None:
+def test_tags_that_patroni_knows_are_accepted(spec: ClusterSpec) -> None:
     assert settings.illegal_tags(spec) == ""
 
 
@@ -173,7 +173,7 @@ def standby(name: str, sync: str = "async", behind: int = 0) -> StandbyView:
     return StandbyView(name, "streaming", sync, None, None, None, behind, True, "10.0.0.1")
 
 
-def test_a_standby_of_a_standby_is_told_of_by_the_one_before_it() -> None:
+def test_a_cascading_standby_is_reported_by_its_upstream() -> None:
     told = PatroniServers.told_of_standbys(
         {
             "a": look(100, standby("b", "sync", 10), primary=True),

@@ -1,4 +1,4 @@
-"""What pg_auto_failover is told follows the spec, and what it could not keep is refused."""
+"""pg_auto_failover's configuration follows the spec, and unsupported settings are refused."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PRESET = "pg_auto_failover"
         ("watchdog=on", "does not support a watchdog"),
     ],
 )
-def test_what_it_would_not_do_is_refused(given: str, words: str) -> None:
+def test_invalid_settings_are_rejected(given: str, words: str) -> None:
     assert words in settings.illegal(load_cluster(PRESET, [given]))
 
 
@@ -54,13 +54,13 @@ def test_strict_with_one_standby_is_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("sync", "number", "voters"), [("off", 0, 0), ("on", 0, 3), ("strict", 1, 3), ("quorum", 1, 3)]
 )
-def test_sync_is_told_in_its_own_terms(sync: str, number: int, voters: int) -> None:
+def test_sync_modes_map_to_sync_standbys_and_voters(sync: str, number: int, voters: int) -> None:
     spec = load_cluster(PRESET, [f"sync={sync}"])
     assert settings.number_sync_standbys(spec) == number
     assert len(settings.voters(spec)) == voters
 
 
-def test_the_model_is_the_sum_of_its_own_time_outs() -> None:
+def test_the_predicted_outage_is_the_sum_of_the_timeouts() -> None:
     default = settings.outage_model(load_cluster(PRESET))
     # 5 s between checks, three of 5 s with 2 s between them; then the demote time-out, 30 s, and the margin.
     assert default.outage_s == 24 + 30 + 7
@@ -71,12 +71,12 @@ def test_the_model_is_the_sum_of_its_own_time_outs() -> None:
     assert settings.outage_model(load_cluster(PRESET, ["profile=fast"])).outage_s < 10
 
 
-def test_a_persons_own_time_out_comes_before_the_profiles() -> None:
+def test_the_users_timeout_overrides_the_profiles() -> None:
     spec = load_cluster(PRESET, ["profile=fast", "pg_auto_failover.primary_demote_timeout=2000"])
     assert "pgautofailover.primary_demote_timeout = 2000\n" in settings.monitor_conf(spec)
 
 
-def test_nobody_is_trusted_and_the_health_checks_come_from_the_monitor_alone() -> None:
+def test_no_rule_uses_trust_and_only_the_monitor_may_run_health_checks() -> None:
     spec = load_cluster(PRESET)
     lines = [*settings.hba_lines(spec), *settings.monitor_hba_lines(spec)]
     assert not [line for line in lines if "trust" in line]

@@ -1,4 +1,4 @@
-"""What Pgpool-II is told, and what is read from its tools, without a running one."""
+"""Pgpool-II's configuration and the parsing of its tools' output, without a running Pgpool-II."""
 
 from __future__ import annotations
 
@@ -52,20 +52,20 @@ def conf(spec: ClusterSpec) -> str:
     return settings.files(spec, settings.balancers(spec)[0], WORDS)[settings.CONF]
 
 
-def test_every_server_is_a_backend_with_the_number_it_was_given() -> None:
+def test_every_server_is_a_backend_with_its_node_id() -> None:
     nodes = [{"name": "a", "tags": {"node_id": 0}}, {"name": "b", "tags": {"node_id": 7}}]
     spec = ClusterSpec(system="pgpool", nodes=nodes, services=[{"name": "lb", "kind": "pgpool"}])
     assert f"backend_hostname7 = '{spec.nodes[1].address}'" in conf(spec)
     assert "backend_application_name7 = 'b'" in conf(spec)
 
 
-def test_numbers_stay_when_a_node_leaves_and_none_is_given_twice() -> None:
+def test_node_ids_are_stable_and_unique_after_a_node_leaves() -> None:
     nodes = [{"name": "a", "tags": {"node_id": 0}}, {"name": "c", "tags": {"node_id": 2}}, "d", "e"]
     spec = ClusterSpec(system="pgpool", nodes=nodes)
     assert settings.node_ids(spec) == {"a": 0, "c": 2, "d": 3, "e": 4}
 
 
-def test_a_command_that_only_promotes_lets_nobody_follow() -> None:
+def test_promote_only_sets_no_follow_primary_command() -> None:
     lines = conf(load_cluster("pgpool", ["pgpool.failover_command=promote-only"]))
     assert "promote %d %m %P" in lines
     assert "follow_primary_command = ''" in lines
@@ -76,7 +76,7 @@ def test_actions_may_be_spelled_as_options() -> None:
     assert spelled(["--remove-replica", "replica2"]) == ["remove-replica", "replica2"]
 
 
-def test_a_persons_own_settings_come_last_and_the_model_follows_them() -> None:
+def test_user_settings_override_defaults_and_change_the_predicted_outage() -> None:
     spec = load_cluster("pgpool", ["pgpool.health_check_period=9", "pgpool.load_balance_mode=false"])
     lines = conf(spec).splitlines()
     assert "load_balance_mode = 'off'" in lines
@@ -84,7 +84,7 @@ def test_a_persons_own_settings_come_last_and_the_model_follows_them() -> None:
     assert settings.outage_model(load_cluster("pgpool", ["profile=fast"])).outage_s == 11
 
 
-def test_passwords_stand_only_in_files_that_are_for_passwords() -> None:
+def test_passwords_appear_only_in_password_files() -> None:
     spec = load_cluster("pgpool")
     files = settings.files(spec, settings.balancers(spec)[0], WORDS)
     for name, text in files.items():
@@ -110,7 +110,7 @@ def _tools(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("outlast.plugins.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}")
 
 
-async def test_backends_are_read_from_the_tools_words() -> None:
+async def test_backends_are_parsed_from_pcp_output() -> None:
     host = ToolHost(Completed(0, TWO_NODES, ""))
     first, second = await Pcp(host).nodes()
     assert (first.number, first.status, first.role, first.attached) == (0, "up", "primary", True)
@@ -119,7 +119,7 @@ async def test_backends_are_read_from_the_tools_words() -> None:
     assert not any("secret" in word for word in host.asked[0].argv)
 
 
-async def test_a_refusal_is_told_in_pgpools_own_words() -> None:
+async def test_a_pcp_error_quotes_pgpools_message() -> None:
     host = ToolHost(Completed(1, "", "FATAL:  authentication failed for user\n"))
     with pytest.raises(PcpError, match="authentication failed"):
         await Pcp(host).attach(1)
@@ -146,6 +146,6 @@ async def test_a_dropped_connection_is_opened_once_more_unless_the_call_could_st
     assert len(broken.asked) == 2
 
 
-def test_a_cluster_without_a_balancer_is_no_pgpool_cluster() -> None:
+def test_a_pgpool_cluster_requires_a_pgpool_service() -> None:
     spec = ClusterSpec(system="pgpool")
     assert PgpoolSystem().unavailable_reason(spec) == "a pgpool cluster requires a service with kind: pgpool"

@@ -22,7 +22,7 @@ from outlast.plugins.streaming.leadership import Leadership, Record
 @pytest.mark.parametrize(
     ("sets", "address"), [([], "172.28.0.2"), (["pgpool.delegate_ip=172.28.0.11"], "172.28.0.11")]
 )
-def test_nobody_is_given_the_virtual_address(sets: list[str], address: str) -> None:
+def test_the_virtual_address_is_never_assigned_to_a_member(sets: list[str], address: str) -> None:
     spec = load_cluster("pgpool-watchdog", sets)
     assert spec.virtual_address() == address
     assert address not in [*spec.spare_addresses(), *(member.address for member in spec.members())]
@@ -42,7 +42,7 @@ def test_a_virtual_address_that_no_host_could_have_is_refused(address: str) -> N
         load_cluster("pgpool-watchdog", [f"pgpool.delegate_ip={address}"])
 
 
-def test_one_of_several_that_has_left_the_watchdog_promotes_nobody() -> None:
+def test_an_instance_that_has_left_the_watchdog_has_no_failover_command() -> None:
     spec = load_cluster("pgpool-watchdog")
     assert "failover_command = ''" in settings.pgpool_conf(spec, spec.services[1], watchdog=False)
 

@@ -19,7 +19,7 @@ from outlast.systems.base import ClusterView, NodeView, OperatedByHand, Role
 from outlast.systems.registry import system as registered_system
 
 
-def test_the_first_candidate_catches_up_with_whoever_holds_more() -> None:
+def test_the_top_candidate_catches_up_from_a_standby_that_is_ahead() -> None:
     held = {"a": Held(1, 10), "b": Held(1, 20), "reader": Held(1, 20)}
     assert needs_catch_up(held, {"a": 90, "b": 80}) == ("a", "b")
     assert needs_catch_up(held, {"a": 80, "b": 80}) is None
@@ -32,7 +32,7 @@ def test_priority_0_is_never_a_candidate() -> None:
     assert list(settings.candidates(load_cluster("streaming", [nodes]), "a")) == ["d", "c"]
 
 
-def test_the_standby_that_holds_most_is_promoted_and_priority_decides_between_equals() -> None:
+def test_the_most_advanced_standby_is_promoted_and_priority_breaks_ties() -> None:
     held = {"a": Held(1, 10), "b": Held(1, 20), "c": Held(1, 20)}
     assert choose(held, ("a", "b"), ("a", "b", "c"), None) == "b"
     assert choose(held, (), ("c", "b", "a"), None) == "c"
@@ -51,11 +51,11 @@ def test_a_standby_that_lacks_acknowledged_writes_is_not_promoted_even_when_name
     assert choose(held, (), ("a", "b"), "a") == "a"
 
 
-def test_a_newer_timeline_holds_more_than_a_longer_old_one() -> None:
+def test_a_newer_timeline_beats_a_higher_position_on_an_older_one() -> None:
     assert choose({"a": Held(2, 10), "b": Held(1, 20)}, ("a", "b"), ("a", "b"), None) == "a"
 
 
-def test_nobody_is_promoted_when_nobody_answers() -> None:
+def test_promotion_fails_if_no_suitable_standby_responds() -> None:
     with pytest.raises(ClusterError, match="no standby to promote"):
         choose({}, (), ("a",), None)
     with pytest.raises(ClusterError, match="x is unreachable"):
@@ -71,7 +71,7 @@ def test_nobody_is_promoted_when_nobody_answers() -> None:
         ("quorum", 'ANY 1 ("pg-node-2", "pg-node-3")'),
     ],
 )
-def test_sync_is_said_in_the_servers_own_terms(sync: str, setting: str) -> None:
+def test_sync_modes_map_to_synchronous_standby_names(sync: str, setting: str) -> None:
     spec = ClusterSpec(system="streaming", sync=sync)
     names = settings.eligible(spec, "pg-node-1")
     assert synchronous_standby_names(sync, names) == setting
@@ -84,7 +84,7 @@ def test_commits_never_wait_for_a_node_that_only_serves_reads() -> None:
     assert settings.eligible(spec, "a") == ("b",)
 
 
-def test_a_record_is_read_as_it_was_written(tmp_path: Path) -> None:
+def test_the_leadership_record_round_trips(tmp_path: Path) -> None:
     leadership = Leadership(tmp_path)
     with pytest.raises(HostError, match="cannot read the current primary"):
         leadership.read()
@@ -125,13 +125,13 @@ def _node(name: str, role: Role, state: str, lsn: int | None = 1) -> NodeView:
         ("b", [], "a is not accepting writes"),
     ],
 )
-def test_the_operator_knows_a_lost_primary_by_two_signs(
+def test_a_lost_primary_is_detected_from_the_cluster_view(
     primary: str | None, nodes: list[NodeView], sign: str
 ) -> None:
     assert trouble(ClusterView(False, primary, tuple(nodes)), "a") == sign
 
 
-def test_a_cluster_without_a_manager_says_that_somebody_must_act() -> None:
+def test_a_cluster_without_a_manager_needs_an_operator() -> None:
     assert issubclass(StreamingCluster, OperatedByHand)
     spec = load_cluster("streaming", ["profile=fast"])
     assert settings.outage_model(spec).outage_s == 10
@@ -139,6 +139,6 @@ def test_a_cluster_without_a_manager_says_that_somebody_must_act() -> None:
 
 
 @pytest.mark.parametrize("system", ["streaming", "pgpool", "etcd"])
-def test_a_watchdog_is_refused_where_no_manager_could_die(system: str) -> None:
+def test_a_watchdog_is_refused_for_systems_that_cannot_use_one(system: str) -> None:
     spec = load_cluster(system, ["watchdog=on"])
     assert "watchdog=off" in str(registered_system(system).illegal(spec))

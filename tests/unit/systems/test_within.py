@@ -37,14 +37,14 @@ def bounded(connection: Silent, timeout_s: float) -> Any:
     return within(cast("Connection", connection), connection.query(), timeout_s)
 
 
-async def test_out_of_time_it_has_ended() -> None:
+async def test_a_timed_out_query_has_released_its_connection() -> None:
     connection = Silent()
     with pytest.raises(TimeoutError, match="no answer"):
         await bounded(connection, 0.05)
     assert not connection.in_use
 
 
-async def test_cancelled_it_has_ended() -> None:
+async def test_a_cancelled_query_has_released_its_connection() -> None:
     connection = Silent()
     task = asyncio.create_task(bounded(connection, 5))
     await connection.began.wait()
@@ -54,7 +54,7 @@ async def test_cancelled_it_has_ended() -> None:
     assert not connection.in_use
 
 
-async def test_an_answer_is_returned() -> None:
+async def test_a_query_that_finishes_in_time_returns_its_result() -> None:
     connection = Silent()
     connection.theirs.send(b"x")
     assert await bounded(connection, 5) == "answered"

@@ -30,7 +30,7 @@ def client() -> Iterator[TestClient]:
         yield made
 
 
-def test_an_error_without_a_hint_has_none_and_one_with_it_has_it(client: TestClient) -> None:
+def test_an_error_includes_a_hint_only_if_it_has_one(client: TestClient) -> None:
     bare = client.get("/api/v1/labs/none")
     assert set(bare.json()) == {"error"}
     hinted = client.post(
@@ -59,7 +59,7 @@ def test_the_token_is_traded_for_a_cookie_that_scripts_cannot_read(client: TestC
 @pytest.mark.parametrize(
     "path", ["/api/v1/labs/none", "/api/v1/labs/none/faults", "/runs/none/report", "/api/v1/jobs/no"]
 )
-def test_what_there_is_not_is_404_with_a_reason(client: TestClient, path: str) -> None:
+def test_a_missing_resource_is_404_with_a_reason(client: TestClient, path: str) -> None:
     answer = client.get(path)
     assert answer.status_code == 404
     assert "not found" in error_of(answer)
@@ -75,7 +75,7 @@ def test_what_there_is_not_is_404_with_a_reason(client: TestClient, path: str) -
         ("/api/v1/labs/-x", 422),
     ],
 )
-def test_names_lead_nowhere_else(client: TestClient, path: str, status: int) -> None:
+def test_path_traversal_and_invalid_names_are_rejected(client: TestClient, path: str, status: int) -> None:
     assert client.get(path).status_code == status
 
 
@@ -96,21 +96,21 @@ def test_names_lead_nowhere_else(client: TestClient, path: str, status: int) -> 
         ("/api/v1/session", []),
     ],
 )
-def test_what_makes_no_sense_is_refused_with_a_reason(client: TestClient, path: str, body: object) -> None:
+def test_an_invalid_request_is_rejected_with_a_reason(client: TestClient, path: str, body: object) -> None:
     answer = client.post(path, json=body)
     assert answer.status_code == (404 if "/labs/none/" in path else 422), answer.text
     assert error_of(answer)
     assert client.get("/api/v1/jobs").json() == {"jobs": []}
 
 
-def test_no_json_at_all_is_refused(client: TestClient) -> None:
+def test_a_body_that_is_not_json_is_rejected(client: TestClient) -> None:
     for text, status in ((b"", 422), (b"{", 422), (b"\xff\xfe", 422), (b"[" * 10_000, 400)):
         answer = client.post("/api/v1/drills", content=text, headers={"content-type": "application/json"})
         assert answer.status_code == status, text[:10]
         assert error_of(answer)
 
 
-def test_a_drill_says_first_what_it_would_do(client: TestClient) -> None:
+def test_a_drill_preview_describes_the_run_without_starting_it(client: TestClient) -> None:
     asked = {"drill": "postgres-kill", "sets": ["sync=off"], "preview": True}
     said = client.post("/api/v1/drills", json=asked).json()
     assert "Creates a temporary lab" in " ".join(said["says"])
@@ -119,7 +119,7 @@ def test_a_drill_says_first_what_it_would_do(client: TestClient) -> None:
     assert client.get("/api/v1/jobs").json() == {"jobs": []}
 
 
-def test_its_openapi_document_names_every_way_in(client: TestClient) -> None:
+def test_the_openapi_document_lists_the_endpoints_and_their_bodies(client: TestClient) -> None:
     document = client.get("/api/v1/openapi.json").json()
     assert document["openapi"].startswith("3.")
     assert {"/api/v1/labs/{lab}/switchover", "/api/v1/drills", "/api/v1/stream"} <= set(document["paths"])
@@ -130,7 +130,7 @@ def test_its_openapi_document_names_every_way_in(client: TestClient) -> None:
     )
 
 
-def test_pages_load_nothing_from_elsewhere_and_stand_in_no_frame(client: TestClient) -> None:
+def test_pages_load_no_external_content_and_cannot_be_framed(client: TestClient) -> None:
     answer = client.get("/")
     policy = answer.headers["content-security-policy"]
     assert "default-src 'none'" in policy
@@ -143,7 +143,7 @@ def test_pages_load_nothing_from_elsewhere_and_stand_in_no_frame(client: TestCli
         assert "https://" not in text
 
 
-def test_a_run_that_is_still_going_is_no_past_run(client: TestClient) -> None:
+def test_an_unfinished_run_is_not_listed(client: TestClient) -> None:
     (runs_folder() / "20260101T000000Z-a").mkdir()
     (runs_folder() / "20260101T000000Z-b").mkdir()
     (runs_folder() / "20260101T000000Z-b" / "run.json").write_text(json.dumps({"document": {}}))
@@ -151,7 +151,7 @@ def test_a_run_that_is_still_going_is_no_past_run(client: TestClient) -> None:
     assert labs_folder().is_dir()
 
 
-def test_a_token_file_is_its_owners_alone(tmp_path: Path) -> None:
+def test_a_token_file_must_be_private_and_hold_a_valid_token(tmp_path: Path) -> None:
     from outlast.errors import ConfigError
 
     file = tmp_path / "token"

@@ -33,20 +33,20 @@ def guard() -> Guard:
 
 
 @pytest.mark.parametrize("path", ["/api/v1/labs", "/api/v1/stream", "/runs/x/report", "/api/v1/jobs"])
-def test_without_the_token_nothing_is_told(guard: Guard, path: str) -> None:
+def test_requests_without_the_token_get_401(guard: Guard, path: str) -> None:
     assert asked(guard, path=path) == 401
     assert asked(guard, path=path, authorization="Bearer wrong") == 401
     assert asked(guard, path=path, authorization=f"Basic {TOKEN}") == 401
     assert asked(guard, path=path, authorization=f"Bearer {TOKEN}") == 200
 
 
-def test_the_page_itself_holds_nothing_and_is_open(guard: Guard) -> None:
+def test_the_page_and_its_static_files_need_no_token(guard: Guard) -> None:
     assert asked(guard, path="/") == 200
     assert asked(guard, path="/static/live.js") == 200
 
 
 @pytest.mark.parametrize("host", ["evil.example:8432", "127.0.0.1:1", "evil.example", ""])
-def test_a_name_that_leads_here_is_not_ours(guard: Guard, host: str) -> None:
+def test_a_foreign_host_header_is_rejected(guard: Guard, host: str) -> None:
     assert asked(guard, path="/", host=host) == 403
     assert asked(guard, host=host, authorization=f"Bearer {TOKEN}") == 403
 
@@ -54,13 +54,13 @@ def test_a_name_that_leads_here_is_not_ours(guard: Guard, host: str) -> None:
 @pytest.mark.parametrize(
     "origin", ["http://evil.example", "null", "https://127.0.0.1:8432", "http://127.0.0.1:9999"]
 )
-def test_another_sites_requests_are_refused_even_with_the_cookie(guard: Guard, origin: str) -> None:
+def test_cross_origin_requests_are_rejected_even_with_the_cookie(guard: Guard, origin: str) -> None:
     cookie = f"{guard.cookie}={guard.open_session()}"
     assert asked(guard, "POST", "/api/v1/labs/x/heal", cookie=cookie, origin=origin, **JSON) == 403
     assert asked(guard, cookie=cookie, origin=origin) == 403
 
 
-def test_a_form_of_another_site_cannot_send_json(guard: Guard) -> None:
+def test_a_cookie_post_needs_json_and_the_same_origin(guard: Guard) -> None:
     cookie = f"{guard.cookie}={guard.open_session()}"
     own = "http://127.0.0.1:8432"
     for kind in ("text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x"):
@@ -70,7 +70,7 @@ def test_a_form_of_another_site_cannot_send_json(guard: Guard) -> None:
     assert asked(guard, "POST", "/api/v1/drills", cookie=cookie, origin=own, **JSON) == 200
 
 
-def test_a_session_is_a_name_that_was_given_out(guard: Guard) -> None:
+def test_only_issued_and_unevicted_session_ids_are_accepted(guard: Guard) -> None:
     name = guard.open_session()
     assert name != TOKEN
     assert asked(guard, cookie=f"{guard.cookie}={name}") == 200
@@ -82,7 +82,7 @@ def test_a_session_is_a_name_that_was_given_out(guard: Guard) -> None:
     assert asked(guard, cookie=f"{guard.cookie}={name}") == 401
 
 
-def test_without_a_token_one_may_look_and_nobody_may_act() -> None:
+def test_without_a_token_the_server_is_read_only() -> None:
     guard = Guard("", 8432)
     assert asked(guard) == 200
     assert asked(guard, "POST", "/api/v1/labs/x/heal", origin="http://127.0.0.1:8432", **JSON) == 403

@@ -1,4 +1,4 @@
-"""What the page says has happened is what was different."""
+"""The live page's events are the differences between two snapshots of a lab."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def told(before: LabSnapshot, now: LabSnapshot) -> list[str]:
     return [one.text for one in log_entries(before, now)]
 
 
-def test_what_is_wrong_is_what_the_nodes_show_and_not_what_the_manager_last_said() -> None:
+def test_node_samples_take_precedence_over_the_managers_last_report() -> None:
     assert LAB.trouble == ""
     assert replace(LAB, missing="n2 lags").trouble == "n2 lags"
     assert LAB.with_node(replace(LAB.nodes[1], role="silent")).trouble == "n2 is unreachable"
@@ -33,12 +33,12 @@ def test_what_is_wrong_is_what_the_nodes_show_and_not_what_the_manager_last_said
     assert LAB.document()["trouble"] == ""
 
 
-def test_nothing_new_is_nothing_told() -> None:
+def test_no_change_gives_no_events() -> None:
     assert told(LAB, LAB) == []
     assert told(LabSnapshot("lab", "", "", ""), LAB) == []
 
 
-def test_a_failover_is_told_in_order() -> None:
+def test_a_failover_gives_its_events_in_order() -> None:
     gone = LAB.with_node(replace(LAB.nodes[0], role="silent"))
     assert told(LAB, gone) == ["n1 is unreachable", "the cluster has no primary (the last one was n1)"]
     taken = replace(gone.with_node(NodeSnapshot("n2", "primary", timeline=2)), lock="n2")
@@ -47,13 +47,13 @@ def test_a_failover_is_told_in_order() -> None:
     assert told(taken, back) == ["n1 is now a standby on timeline 2"]
 
 
-def test_two_writable_nodes_are_told_of() -> None:
+def test_two_writable_nodes_are_reported_as_split_brain() -> None:
     both = LAB.with_node(NodeSnapshot("n2", "primary", timeline=2))
     assert "split brain: n1 and n2 accept writes" in told(LAB, both)
     assert both.primary == "n2"
 
 
-def test_faults_come_and_go_by_their_entries() -> None:
+def test_faults_are_tracked_by_their_journal_entries() -> None:
     one, two = OpenFault("net_delay", ("n1",), "1"), OpenFault("net_delay", ("n1",), "2")
     assert told(LAB, replace(LAB, faults=(one,))) == ["injected net_delay on n1"]
     assert told(replace(LAB, faults=(one,)), replace(LAB, faults=(two,))) == [
@@ -62,7 +62,7 @@ def test_faults_come_and_go_by_their_entries() -> None:
     ]
 
 
-def test_a_run_begins_and_ends() -> None:
+def test_the_start_and_the_end_of_a_run_are_events() -> None:
     live = Live("r", "lab", "d", "patroni", "settling", 1)
     begun = replace(LAB, run=live)
     assert told(LAB, begun) == ["d started"]
@@ -70,7 +70,7 @@ def test_a_run_begins_and_ends() -> None:
     assert told(begun, ended) == ["d finished with the verdict fail"]
 
 
-def test_links_are_told_by_what_a_packet_meets() -> None:
+def test_links_are_described_by_their_conditions() -> None:
     def words(**given: float) -> tuple[str, str]:
         (link,) = link_states(Rule(("a",), ("b", "a"), Conditions(**given)))  # type: ignore[arg-type]
         return link.kind, link.words

@@ -17,21 +17,21 @@ def config(dsn: str = "host=10.0.0.1", **given: object) -> WorkerConfig:
     return WorkerConfig("w", "/ops", dsn, **{"clients": 8, **given})  # type: ignore[arg-type]
 
 
-def test_a_config_comes_back_from_its_file(tmp_path: Path) -> None:
+def test_a_config_round_trips_through_its_file(tmp_path: Path) -> None:
     written = config(rate_per_s=500.0, start_ns=1 << 60, prepared=False)
     written.write(tmp_path / "c.json")
     assert WorkerConfig.read(tmp_path / "c.json") == written
 
 
 @pytest.mark.parametrize("text", ["", "[]", "{}", '{"name": "w"}', "\0"])
-def test_what_is_no_config_is_an_error_that_names_the_file(tmp_path: Path, text: str) -> None:
+def test_an_invalid_config_is_an_error_that_names_the_file(tmp_path: Path, text: str) -> None:
     (tmp_path / "c.json").write_text(text)
     with pytest.raises(ConfigError, match=r"c\.json"):
         WorkerConfig.read(tmp_path / "c.json")
 
 
 @pytest.mark.parametrize("workers", [1, 2, 3, 8, 100])
-def test_split_shares_clients_and_rate_and_no_process(workers: int) -> None:
+def test_split_divides_clients_and_rate_and_keeps_process_ids_distinct(workers: int) -> None:
     parts = split(config(rate_per_s=500.0, first_process=10, start_ns=1000), workers)
     assert sum(part.clients for part in parts) == 8
     assert sum(part.rate_per_s or 0 for part in parts) == pytest.approx(500)
@@ -76,5 +76,5 @@ def test_appended_numbers_are_unique_across_processes() -> None:
     assert all(int.from_bytes(call.params[0], "big") == call.value for call in calls)
 
 
-def test_every_workload_is_known_by_its_own_name() -> None:
+def test_every_workload_is_registered_under_its_own_name() -> None:
     assert all(workload.name == name for name, workload in WORKLOADS.items())

@@ -1,4 +1,4 @@
-"""The load's Kafka protocol, held against an implementation of others."""
+"""The workload's Kafka protocol code agrees with an independent implementation."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.plugins.kafka import group_wire, wire
 from outlast.workloads.protocol_client import addresses_of
 
 
-def test_crc32c_of_the_check_string() -> None:
+def test_crc32c_matches_the_standard_check_value() -> None:
     assert wire.crc32c(b"123456789") == 0xE3069283  # the check value of RFC 3720, B.4's polynomial
 
 
@@ -24,7 +24,7 @@ def test_another_client_reads_the_batch_that_was_written(value: bytes) -> None:
     assert (record.offset, record.key, record.value, record.timestamp) == (0, None, value, 1_700_000_000_000)
 
 
-def test_batches_of_another_client_are_read_and_a_cut_one_is_passed_over() -> None:
+def test_another_clients_batches_are_read_and_a_truncated_one_is_skipped() -> None:
     builder = default_records.DefaultRecordBatchBuilder(
         magic=2,
         compression_type=0,
@@ -51,13 +51,13 @@ def test_a_compressed_batch_is_refused_not_misread() -> None:
         list(wire.records(bytes(batch)))
 
 
-def test_a_response_that_ends_early_is_an_error_of_its_own() -> None:
+def test_a_truncated_response_raises() -> None:
     with pytest.raises(ValueError, match="is truncated"):
         wire.read_metadata(b"\0\0\0\1\0\0")
 
 
 @pytest.mark.parametrize("text", ["", "host", "host:", ":1", "host:0", "host:70000", "a:1,,b:2", "a:b"])
-def test_what_is_no_address_is_named(text: str) -> None:
+def test_an_invalid_address_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="HOST:PORT"):
         addresses_of(text)
 

@@ -1,4 +1,4 @@
-"""FAIL is said only of what certainly did not happen."""
+"""An operation is recorded as FAIL only if it certainly did not happen."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from outlast.plugins.postgres.clients.outcome import is_local_commit, outcome_of
         ("", "", Outcome.INFO),
     ],
 )
-def test_an_error_is_a_failure_only_when_the_transaction_is_certainly_gone(
+def test_an_error_is_a_failure_only_if_the_transaction_certainly_aborted(
     sqlstate: str, severity: str, outcome: Outcome
 ) -> None:
     assert outcome_of_error(sqlstate, severity) == outcome
@@ -46,7 +46,7 @@ class Notice:
         return self.fields.get(field)
 
 
-def test_a_local_commit_is_known_by_function_or_by_text() -> None:
+def test_a_local_commit_is_detected_by_source_function_or_message() -> None:
     translated = Notice(SOURCE_FUNCTION=b"SyncRepWaitForLSN", MESSAGE_DETAIL=b"auf Deutsch")
     proxied = Notice(
         MESSAGE_DETAIL=b"The transaction has already committed locally, but might not have been ..."

@@ -1,4 +1,4 @@
-"""The soak's workloads: their rhythm, their numbers, and what their readers ask."""
+"""The soak's workloads: their schedule, their row numbers and their readers' queries."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_rows_are_named_by_batch_and_row() -> None:
     assert first.txn.steps[0].params == (b"write_batch_1-row_0",)
 
 
-def test_clients_share_the_batches_and_what_is_not_sent_is_none_of_them() -> None:
+def test_clients_share_the_batches_and_unsent_calls_use_other_numbers() -> None:
     numbers = [call.value for process in (4, 5, 6) for call in calls(process, 200, 2, 4) if call.value > 0]
     assert len(numbers) == len(set(numbers))
     sent = sorted(call.value for process in (4, 5) for call in calls(process, 40, 2, 4))
@@ -54,7 +54,7 @@ def test_clients_share_the_batches_and_what_is_not_sent_is_none_of_them() -> Non
     assert min(call.value for call in unsent) > 1 << 40
 
 
-def test_an_appointment_and_its_line_in_the_log_carry_one_number() -> None:
+def test_an_appointment_and_its_audit_row_share_one_number() -> None:
     options = Options(params={"reads_percent": 0})
     for call in islice(WORKLOADS["healthcare"].generator(3, Random(1), options), 20):
         assert call.txn is not None
@@ -62,7 +62,7 @@ def test_an_appointment_and_its_line_in_the_log_carry_one_number() -> None:
         assert all(step.needed for step in call.txn.steps), "half of it is none of it"
 
 
-def test_a_vector_has_all_its_dimensions_and_reads_are_as_many_as_asked_for() -> None:
+def test_vectors_have_full_dimension_and_the_read_share_is_honored() -> None:
     made = list(
         islice(WORKLOADS["vectors"].generator(0, Random(1), Options(params={"reads_percent": 100})), 5)
     )
@@ -71,7 +71,7 @@ def test_a_vector_has_all_its_dimensions_and_reads_are_as_many_as_asked_for() ->
     assert {call.txn.f for call in made if call.txn is not None} == {"vectors-read"}
 
 
-def test_readers_ask_five_questions_on_nodes_that_only_read() -> None:
+def test_readers_cycle_through_five_queries_on_read_only_nodes() -> None:
     reader = WORKLOADS["read-load"]
     assert isinstance(reader, OnReadOnly)
     asked = list(islice(reader.generator(0, Random(1), Options()), 10))

@@ -1,4 +1,4 @@
-"""Workloads of transactions say what they do, as their checkers read it."""
+"""Transactional workloads record their operations in the form that their checkers read."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def calls(
 
 
 @pytest.mark.parametrize("name", TRANSACTIONS)
-def test_a_workload_has_a_table_ops_and_a_checker_that_can_be_made(name: str) -> None:
+def test_each_workload_has_a_table_operations_and_checkers(name: str) -> None:
     workload = WORKLOADS[name]
     assert set(workload.tables) == {f"outlast_{name.replace('-', '_')}"}
     drill = DrillSpec(workload={name: {}})  # type: ignore[dict-item]
@@ -55,7 +55,7 @@ def test_a_reader_never_writes(name: str) -> None:
             assert READ_BY in step.sql.decode() or PLAIN_READ_BY in step.sql.decode()
 
 
-def test_micro_ops_are_told_with_what_they_read() -> None:
+def test_micro_operations_record_the_values_that_they_read() -> None:
     call = next(call for call in calls("list-append", 200) if len(call.txn.steps) == 4)  # type: ignore[union-attr]
     assert call.txn is not None
     asked = json.loads(call.txn.payload or "")
@@ -87,7 +87,7 @@ def test_no_value_is_written_twice(name: str) -> None:
     assert len(set(written)) == len(written) > 500
 
 
-def test_a_register_tells_nil_a_value_and_a_miss_apart() -> None:
+def test_a_register_distinguishes_nil_a_value_and_a_failed_cas() -> None:
     made = {call.txn.f: call for call in calls("register", 100) if call.txn is not None}
     read, write, cas = (made[f] for f in ("read", "write", "cas"))
     assert (read.txn.told([None]), read.txn.told([b"3"])) == ("[null]", 3)  # type: ignore[union-attr]

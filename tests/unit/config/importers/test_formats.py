@@ -1,4 +1,4 @@
-"""What each format comes to: what is taken, changed and left out, and why."""
+"""Each import format: which settings are kept, changed or left out, and why."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_three_patroni_files_and_their_balancers_are_one_cluster() -> None:
     assert spec.patroni["ttl"] == 20 and spec.watchdog and spec.checksums
 
 
-def test_patroni_s_lines_say_why() -> None:
+def test_changed_and_omitted_patroni_settings_have_a_reason() -> None:
     found = sample("patroni")
     assert said(found, "wal_keep_segments")[0][0] is CHANGED
     assert "postgresql.parameters.wal_keep_size: 128MB" in said(found, "wal_keep_segments")[0][1]
@@ -86,7 +86,7 @@ def test_contrib_libraries_are_kept_for_a_version_that_can_be_fetched() -> None:
     assert ThisMachine().lacking(37, ("pg_stat_statements", "timescaledb")) == ("timescaledb",)
 
 
-def test_a_parameter_that_postgresql_refuses_is_left_out_in_its_words(tmp_path: Path) -> None:
+def test_a_parameter_that_postgresql_rejects_is_left_out_with_its_error(tmp_path: Path) -> None:
     (file,) = files(tmp_path, p_yml="scope: a\npostgresql: {parameters: {old_parameter: 1, work_mem: 8MB}}\n")
     found = imported(file)
     assert dict(found.spec.postgresql.parameters) == {"work_mem": "8MB", "wal_retrieve_retry_interval": "5s"}
@@ -117,7 +117,7 @@ def test_timing_is_what_patroni_would_run_with(
     )
 
 
-def test_one_patroni_file_is_the_form_of_three_nodes_or_as_many_as_asked_for() -> None:
+def test_one_patroni_file_expands_to_three_nodes_or_the_requested_number() -> None:
     assert len(imported(SAMPLES / "patroni-1.yml").spec.nodes) == 3
     five = imported(SAMPLES / "patroni-1.yml", nodes=5)
     assert [node.name for node in five.spec.nodes] == ["pg1", *(f"pg-node-{n}" for n in range(2, 6))]
@@ -141,12 +141,12 @@ def test_a_cluster_file_needs_no_import(tmp_path: Path) -> None:
         imported(file)
 
 
-def test_another_store_than_etcd_is_told_of(tmp_path: Path) -> None:
+def test_replacing_consul_with_etcd_is_reported(tmp_path: Path) -> None:
     (file,) = files(tmp_path, p_yml="scope: a\nname: n\nconsul: {host: localhost:8500, token: t}\n")
     assert "etcd instead of consul" in said(imported(file), "consul")[0][1]
 
 
-def test_haproxy_s_own_times_stand_where_a_file_says_nothing(tmp_path: Path) -> None:
+def test_haproxys_own_defaults_apply_to_unset_timings(tmp_path: Path) -> None:
     (file,) = files(
         tmp_path, h_cfg="listen pg\n  bind *:5432\n  option pgsql-check user x\n  server a 10.0.0.1 check\n"
     )
@@ -168,7 +168,7 @@ def test_pgpool_s_own_failover_commands_are_replaced_and_its_checks_taken() -> N
     assert spec.subnet == "10.30.0.0/24"
 
 
-def test_a_compose_file_brings_what_it_mounts_and_its_ports() -> None:
+def test_a_compose_import_includes_mounted_files_and_ports() -> None:
     found = sample("compose")
     spec = found.spec
     assert (spec.name, spec.system, spec.sync, spec.version) == ("shop", "patroni", "on", 16)
@@ -246,7 +246,7 @@ def test_pgpool_before_repmgr_is_left_out_with_a_warning(tmp_path: Path) -> None
     assert any("does not route clients through Pgpool-II" in warning.text for warning in found.warnings)
 
 
-def test_a_single_timescale_container_is_the_form_of_a_cluster(tmp_path: Path) -> None:
+def test_a_single_timescale_container_expands_to_a_cluster(tmp_path: Path) -> None:
     (file,) = files(tmp_path, c_yml=TIMESCALE)
     spec = imported(file).spec
     assert (len(spec.nodes), spec.version, spec.user, spec.database) == (3, 16, "app", "metrics")
@@ -291,7 +291,7 @@ def test_a_compose_file_is_read_with_what_it_refers_to(tmp_path: Path) -> None:
     assert "words-of-mine" not in repr(found)
 
 
-def test_what_only_takes_part_in_pg_auto_failover_is_no_node(tmp_path: Path) -> None:
+def test_pg_auto_failovers_monitor_and_demo_client_are_not_nodes(tmp_path: Path) -> None:
     text = """
 services:
   monitor: {image: "citusdata/pg_auto_failover:demo", command: pg_autoctl node run}
@@ -338,7 +338,7 @@ spec: {cluster: {name: ledger}, pgbouncer: {poolMode: session, parameters: {defa
     assert "words-of-mine" not in repr(found)
 
 
-def test_an_http_check_written_by_hand_tells_that_patroni_is_asked(tmp_path: Path) -> None:
+def test_a_hand_written_tcp_check_of_patronis_api_identifies_patroni(tmp_path: Path) -> None:
     text = (
         "backend rw\n  option tcp-check\n  tcp-check connect port 8008\n"
         "  tcp-check send GET\\ /primary\\ HTTP/1.0\\r\\n\\r\\n\n  server a a:5432 check\n  server b b:5432 check\n"
@@ -359,7 +359,7 @@ def test_autobase_s_inventory_and_variables_are_one_cluster() -> None:
     assert said(found, "shared_buffers")[0] == (LEFT_OUT, "Ansible computes this value for each machine")
 
 
-def test_a_yaml_inventory_is_read_as_one_of_ini(tmp_path: Path) -> None:
+def test_a_yaml_inventory_is_imported_without_its_password(tmp_path: Path) -> None:
     text = """
 all:
   vars: {patroni_cluster_name: y, ansible_password: words-of-mine}

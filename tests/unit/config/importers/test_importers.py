@@ -1,4 +1,4 @@
-"""What every reader of people's configurations promises: a word on each line, no password, one clear error."""
+"""What every importer guarantees: a note for each line, no leaked password, and one clear error."""
 
 from __future__ import annotations
 
@@ -81,13 +81,13 @@ def test_every_format_has_a_sample() -> None:
 
 
 @pytest.mark.parametrize("kind", SETS)
-def test_a_file_is_known_for_what_it_is(kind: str) -> None:
+def test_the_format_of_each_sample_is_detected(kind: str) -> None:
     for name in SETS[kind]:
         assert importer_of(Source.read(str(SAMPLES / name)), None).name == kind
 
 
 @pytest.mark.parametrize("kind", SETS)
-def test_what_is_made_is_a_cluster_file_that_says_the_same(kind: str, tmp_path: Path) -> None:
+def test_the_imported_cluster_round_trips_through_a_cluster_file(kind: str, tmp_path: Path) -> None:
     spec = sample(kind).spec
     file = tmp_path / "cluster.yaml"
     file.write_text(written(spec))
@@ -95,7 +95,7 @@ def test_what_is_made_is_a_cluster_file_that_says_the_same(kind: str, tmp_path: 
 
 
 @pytest.mark.parametrize("kind", SETS)
-def test_no_password_is_in_what_is_made_or_said(kind: str) -> None:
+def test_no_password_reaches_the_cluster_file_or_the_notes(kind: str) -> None:
     found = sample(kind)
     secrets = {
         word for name in SETS[kind] for word in re.findall(r"[a-z]+-secret-\d", (SAMPLES / name).read_text())
@@ -111,7 +111,7 @@ def test_no_password_is_in_what_is_made_or_said(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", LINE_A_SETTING)
-def test_every_line_is_told_of(kind: str) -> None:
+def test_every_setting_line_gets_a_note(kind: str) -> None:
     found = sample(kind)
     (name,) = SETS[kind]
     told = {note.at.line for note in found.notes}
@@ -134,7 +134,7 @@ def test_notes_come_in_the_order_of_the_lines_and_none_twice(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", SETS)
-def test_what_does_not_hold_is_said_with_a_reason(kind: str) -> None:
+def test_every_note_has_an_explanation(kind: str) -> None:
     found = sample(kind)
     assert found.of(Action.TAKEN)
     assert all(note.words for note in found.notes)
@@ -147,7 +147,7 @@ def test_what_does_not_hold_is_said_with_a_reason(kind: str) -> None:
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(data=st.data())
-def test_a_damaged_file_is_taken_or_refused_in_one_error(
+def test_a_damaged_file_is_imported_or_rejected_with_a_config_error(
     kind: str, data: st.DataObject, tmp_path: Path
 ) -> None:
     name = SETS[kind][-1]
@@ -210,7 +210,7 @@ def test_bad_input_is_one_error_that_names_the_place(
     assert (caught.value.file, caught.value.line) == (str(file), line)
 
 
-def test_a_file_of_no_known_kind_is_refused_with_the_kinds(tmp_path: Path) -> None:
+def test_an_unknown_format_is_rejected_with_the_list_of_formats(tmp_path: Path) -> None:
     file = tmp_path / "nginx.conf"
     file.write_text("worker_processes 1;\n")
     with pytest.raises(ConfigError, match="cannot detect the file format") as caught:

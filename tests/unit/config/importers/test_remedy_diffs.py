@@ -286,7 +286,7 @@ async def test_repmgrs_synchronous_mode_is_postgresqls_own() -> None:
     assert not any("must clear" in step for step in change.steps)
 
 
-async def test_a_word_that_only_a_cluster_file_knows_is_not_put_into_the_users_file() -> None:
+async def test_an_outlast_only_setting_becomes_steps_instead_of_a_diff() -> None:
     fence = {"repmgr.child_nodes_disconnect_command": "fence", "repmgr.child_nodes_disconnect_timeout": 5}
     edited, rest = await changes({"repmgr.conf": REPMGR}, fence)
     assert applied(edited) == REPMGR + "child_nodes_disconnect_timeout=5\n"

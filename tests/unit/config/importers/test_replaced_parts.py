@@ -43,7 +43,7 @@ def failing(cluster):
 
 
 @pytest.mark.parametrize("files", [PATRONI, POOLED, REPMGR])
-def test_every_failure_stands_if_nothing_was_replaced(tmp_path, files):
+def test_no_failure_is_excused_if_nothing_was_replaced(tmp_path, files):
     assert failing(cluster_of(tmp_path, files)) == list(CHECKS)
 
 
@@ -81,7 +81,7 @@ def test_writes_lost_under_an_assumed_synchronous_mode_are_excused(tmp_path):
     assert (cluster["sync"], failing(cluster)) == ("off", [])
 
 
-def test_an_excused_failure_names_the_part_and_stands_once_that_is_accepted(tmp_path):
+def test_an_excused_failure_names_the_part_and_counts_once_differences_are_accepted(tmp_path):
     cluster = cluster_of(tmp_path, {"inventory": AUTOBASE})
     excused = unless_replaced(Finding("outage", Verdict.FAIL, "writes stopped for 70 s"), cluster)
     assert excused.verdict == "unknown"
