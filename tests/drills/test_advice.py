@@ -1,6 +1,7 @@
 """Each setting that Outlast prints turns a failing program into a passing one, on a real cluster.
 
-One lab runs the programs of all drivers. Each has its own table, and an invariant that both primaries wrote to it.
+One lab runs the programs of all drivers. Each has its own table, and an invariant that both primaries wrote to it
+within the downtime limit.
 """
 
 import json
@@ -8,10 +9,17 @@ import re
 from pathlib import Path
 
 import pytest
-from driver_programs import build_program
+from driver_programs import PROGRAMS, build_program
 from program import outlast
 
-from outlast.checkers._programs.advice import DEAD_HOST, EXITED, NEVER_RECONNECTED, READ_ONLY, SETTINGS
+from outlast.checkers._programs.advice import (
+    DEAD_HOST,
+    EXITED,
+    NEVER_RECONNECTED,
+    READ_ONLY,
+    SETTINGS,
+    advice,
+)
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -24,12 +32,21 @@ STEPS = {
 }
 DURATION_S = {DEAD_HOST: 45, READ_ONLY: 45, NEVER_RECONNECTED: 25, EXITED: 25}
 """The first two outlast the JVM's DNS cache, so that the cache alone cannot fail a program."""
+REACHES_OLD_PRIMARY = ("--set=endpoint.awaits_old_primary=true", "--set=endpoint.stale_for=10s")
+"""HikariCP pauses for up to 5 s between attempts, so it can miss the default of 5 s."""
 # The fault waits for the first commits, so no insert succeeds until each program has attempted one.
 ALL_STARTED = (
     "CREATE FUNCTION all_started() RETURNS bool LANGUAGE sql "
     "AS 'SELECT bool_and(last_value IS NOT NULL) FROM pg_sequences WHERE sequenceowner = current_user'"
 )
-COLUMNS = "id serial CHECK (all_started()), server inet DEFAULT inet_server_addr()"
+COLUMNS = (
+    "id serial CHECK (all_started()), server inet DEFAULT inet_server_addr(), at timestamptz DEFAULT now()"
+)
+# A dead host returns after the limit and frees every program, so rows from both servers are not enough.
+RECOVERED = (
+    "SELECT count(DISTINCT server) = 2 AND max(pause) < interval '{limit_s} s' "
+    "FROM (SELECT server, at - lag(at) OVER (ORDER BY at) AS pause FROM {table}) AS pauses"
+)
 
 
 def table_of(stack: str) -> str:
@@ -43,22 +60,23 @@ def run_programs(rule: str, fixes: list[str], folder: Path) -> dict:
     }
     tables = [f"CREATE TABLE {table} ({COLUMNS})" for table in commands]
     first, *others = commands
+    limit_s = DURATION_S[rule] - 5
     command = {
         "setup": ["psql", "-c", "; ".join([ALL_STARTED, *tables])],
         "argv": commands[first],
         "processes": {table: commands[table] for table in others},
         "start_timeout": 120,
-        "invariants": {table: f"SELECT count(DISTINCT server) = 2 FROM {table}" for table in commands},
+        "invariants": {table: RECOVERED.format(table=table, limit_s=limit_s) for table in commands},
     }
     drill = {
         "workload": {"command": command},
         "timeline": [STEPS[rule]],
         "duration": DURATION_S[rule],
-        "checks": {"outage_s": DURATION_S[rule] - 5},
+        "checks": {"outage_s": limit_s},
     }
     (folder / "drill.yaml").write_text(json.dumps(drill))
-    returns_first = f"--set=endpoint.awaits_old_primary={str(rule == READ_ONLY).lower()}"
-    done = outlast("drill", "drill.yaml", "--system=managed", returns_first, "--json", timeout_s=400)
+    endpoint = REACHES_OLD_PRIMARY if rule == READ_ONLY else ()
+    done = outlast("drill", "drill.yaml", "--system=managed", *endpoint, "--json", timeout_s=400)
     assert done.out and done.json.get("program"), done.out + done.err
     return done.json
 
@@ -74,6 +92,9 @@ def test_each_program_fails_without_its_printed_settings(tmp_path, monkeypatch, 
     result = run_programs(rule, [fix for fix in (NEVER_RECONNECTED, EXITED) if fix != rule], tmp_path)
     assert not_recovered(result) == {table_of(stack) for stack in SETTINGS[rule]}
     assert result["verdict"] == "fail"
+    drivers = {driver for stack in SETTINGS[rule] for driver in PROGRAMS[stack].drivers}
+    causes = [check["cause"] for check in result["checks"] if check.get("cause")]
+    assert (rule, advice(rule, drivers)) in [(cause["rule"], cause["remedy"]) for cause in causes]
 
 
 @pytest.mark.parametrize("rule", SETTINGS)

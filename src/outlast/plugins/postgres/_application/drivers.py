@@ -52,6 +52,9 @@ def drivers_of(pid: int) -> set[str]:
 
 def _python(process: Path, arguments: list[str], maps: str) -> set[str]:
     found = _matching(_PYTHON_EXTENSIONS, maps)
+    # Without its binary package, psycopg 3 has no compiled module, and loads libpq through ctypes.
+    if "asyncpg" not in found and "/libpq.so" in maps and "/_ctypes." in maps:
+        found.add("psycopg")
     # Django has no compiled module, so the evidence is in the code that the command line names.
     if "psycopg" in found and (
         "django" in arguments

@@ -1,0 +1,48 @@
+"""Outlast names the driver of a real process, and gives settings only for a driver that it found."""
+
+import subprocess
+import sys
+
+import pytest
+
+from outlast.checkers._programs.advice import DEAD_HOST, advice
+from outlast.plugins.postgres._application.drivers import drivers_of
+
+
+def drivers_after(imports: str, folder) -> set[str]:
+    """Return what is found in a Python process that has run these imports."""
+    (folder / "app.py").write_text(f"{imports}\nprint(flush=True)\ninput()\n")
+    with subprocess.Popen(
+        [sys.executable, "app.py"], cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as process:
+        assert process.stdout.readline() == b"\n"
+        found = drivers_of(process.pid)
+        process.communicate(b"\n", timeout=30)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("imports", "expected"),
+    [
+        ("import ctypes", set()),
+        ("import psycopg", {"psycopg"}),
+        ("import django\nimport psycopg", {"django", "psycopg"}),
+        ("import asyncpg, sqlalchemy", {"asyncpg", "sqlalchemy"}),
+    ],
+)
+def test_the_drivers_of_a_python_process_are_found(tmp_path, imports, expected):
+    assert drivers_after(imports, tmp_path) == expected
+
+
+def test_a_process_that_does_not_exist_has_no_drivers():
+    assert drivers_of(-1) == set()
+
+
+def test_the_advice_says_that_a_driver_is_unknown():
+    assert "did not recognise your driver" in advice(DEAD_HOST, ())
+    assert "did not recognise" not in advice(DEAD_HOST, {"pgx"})
+
+
+def test_asyncpg_is_not_given_the_settings_of_libpq():
+    assert "tcp_user_timeout=" in advice(DEAD_HOST, {"sqlalchemy", "psycopg"})
+    assert "tcp_user_timeout=" not in advice(DEAD_HOST, {"sqlalchemy", "asyncpg"})
