@@ -1,23 +1,28 @@
 """``bench assess-program``: the whole assessment of a small, sound program on the preset ``managed``.
 
-CPU time is the whole machine's, so keep the machine quiet.
+CPU time is the whole machine's, so keep the machine quiet. If OUTLAST_BENCH_PEER names the ``outlast`` executable of
+another checkout, ``bench application`` also runs in both, to compare what measuring costs a program.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from benchmarks.assess import OWN_PROGRAM, PEER
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.errors import HarnessError
+from outlast.errors import ConfigError, HarnessError
 from outlast.hosts.state import RUNS
 
+COST_TIMEOUT_S: Final = 1200
 SETUP: Final = "psql -c 'CREATE TABLE orders (id int PRIMARY KEY)'"
 PROGRAM: Final = """
 import time
@@ -38,8 +43,33 @@ while True:
 
 
 def cases() -> list[Case]:
-    """Return the cases. Raises HarnessError unless the program passes."""
-    assess = [sys.executable, "-m", "outlast.cli.main", "assess", "--json", "--seed=1", "--setup", SETUP]
+    """Return the cases. Raises ConfigError for a peer that cannot be run."""
+    peer = os.environ.get(PEER)
+    if peer and shutil.which(peer) is None:
+        raise ConfigError(f"{peer} is not an executable", key=PEER)
+    found = _assessment()
+    if peer:
+        found.append(Case("throughput lost to measuring", _cost(OWN_PROGRAM), "%", _cost([peer]), peer))
+    return found
+
+
+def _cost(outlast: Sequence[str]) -> float:
+    """Return the percentage of pgbench's throughput that is lost while this Outlast measures it."""
+    done = subprocess.run(
+        [*outlast, "bench", "application", "--json"],
+        stdout=subprocess.PIPE,
+        check=False,
+        timeout=COST_TIMEOUT_S,
+    )
+    if done.returncode:
+        raise HarnessError(f"{outlast[0]}: bench application exited with status {done.returncode}")
+    (case,) = json.loads(done.stdout)["cases"]
+    return 100 * (1 - float(case["ratio"]))
+
+
+def _assessment() -> list[Case]:
+    """Assess the program. Raises HarnessError unless it passes."""
+    assess = [*OWN_PROGRAM, "assess", "--json", "--seed=1", "--setup", SETUP]
     with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryDirectory() as folder:
         Path(folder, "app.py").write_text(PROGRAM)
         before = clocks()
