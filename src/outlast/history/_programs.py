@@ -85,6 +85,7 @@ class ProgramRecord:
         last_lines: The end of its output.
         steady_state: None on an attached cluster, and in runs of earlier releases.
         requests: The name of each HTTP request that Outlast kept sending to it.
+        assistance: The help from Outlast that may have hidden a bug, in sentences.
     """
 
     workload: str
@@ -104,3 +105,4 @@ class ProgramRecord:
     last_lines: tuple[str, ...] = ()
     steady_state: SteadyState | None = None
     requests: tuple[str, ...] = ()
+    assistance: str = ""

@@ -33,6 +33,7 @@ class ProgramReport(Documented):
     output: str
     started_late: tuple[str, ...] = ()
     http: tuple[RequestCounts, ...] = ()
+    assistance: str = ""
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -56,6 +57,7 @@ class ProgramReport(Documented):
             str(store / OUTPUT_FILE),
             tuple(table for record in history.programs for table in _started_late(history, record)),
             tuple(counted for record in history.programs for counted in _request_counts(history, record)),
+            next((record.assistance for record in history.programs if record.assistance), ""),
         )
 
     @property

@@ -152,6 +152,7 @@ def _overview(out: Lines, run: RunReport, summary: RunSummary, *more: Span) -> N
         *more,
         (versions_line(run.versions), "dim"),
         (unobserved_line(run.unobserved), "yellow"),
+        (run.program.assistance if run.program else "", "yellow"),
         (run.postgresql.warning or "", "bold yellow"),
         (run.fast_forward_note, "bold yellow"),
         (_accepted_note(run), "bold yellow"),

@@ -6,6 +6,7 @@ import pytest
 
 from outlast.plugins.postgres._application.environment import (
     PRIMARY_NAME,
+    assistance,
     connection_variables,
     hosts_file,
     program_environment,
@@ -35,6 +36,7 @@ def test_a_drill_exports_the_variable_and_reports_that(config_for) -> None:
     variables = program_environment(config_for(NODES), ProgramSettings(), is_lab=True)
     assert variables["PGTARGETSESSIONATTRS"] == "read-write"
     assert "exported PGTARGETSESSIONATTRS=read-write" in target_note(ProgramSettings(), variables)
+    assert "exported PGTARGETSESSIONATTRS" in assistance(ProgramSettings(argv=("app",)), variables)
 
 
 @pytest.mark.parametrize("host", [PRIMARY_NAME, "10.0.0.9"])
@@ -60,6 +62,7 @@ def test_the_users_own_variable_is_kept_and_attributed_to_the_user(config_for) -
     settings = ProgramSettings(unassisted=True, env={"PGTARGETSESSIONATTRS": "primary"})
     variables = program_environment(config_for(PRIMARY_NAME), settings, is_lab=True)
     assert target_note(settings, variables) == "you set PGTARGETSESSIONATTRS=primary"
+    assert not assistance(ProgramSettings(argv=("app",), env=settings.env), variables)
 
 
 def test_the_name_moves_without_changing_the_length_of_the_hosts_file(config_for) -> None:

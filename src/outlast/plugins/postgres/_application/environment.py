@@ -123,9 +123,17 @@ def target_note(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
         return "PGTARGETSESSIONATTRS was not exported"
     if settings.unassisted or "PGTARGETSESSIONATTRS" in settings.env:
         return f"you set PGTARGETSESSIONATTRS={value}"
+    return f"it exported PGTARGETSESSIONATTRS={value}"
+
+
+def assistance(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
+    """Return the help that may have decided the verdict on the user's own program, or ""."""
+    is_ours = not settings.unassisted and "PGTARGETSESSIONATTRS" not in settings.env
+    if not (settings.argv and is_ours and variables.get("PGTARGETSESSIONATTRS")):
+        return ""
     return (
-        f"it exported PGTARGETSESSIONATTRS={value}, which keeps libpq off a read-only server even with your own URL "
-        "(outlast assess -- PROGRAM does not)"
+        "Outlast exported PGTARGETSESSIONATTRS, which keeps libpq off a read-only server even with your own URL. "
+        "To test without that help, run outlast assess -- PROGRAM."
     )
 
 

@@ -314,6 +314,7 @@ class ProgramSession:
             has_connected=watch is None or watch.sampler.has_seen_session,
             unchecked=tuple(self._unchecked()),
             connection=self._connection(),
+            assistance=environment.assistance(self._settings, self._variables),
             last_lines=tuple(self._last_lines()),
             steady_state=self._activity.recorded(first_fault_ns(history)) if self._activity else None,
             requests=http_settings.labels(settings.http),
