@@ -181,4 +181,6 @@ async def test_programs_that_reconnect_or_shrink_their_pool_pass(run):
         "reads",
     }
     assert record.steady_state.drivers == ("psycopg",)
+    printed = outlast("report", str(result.folder)).out
+    assert "Failed attempts were not observed" in printed and "0 failed" not in printed
     assert result.report().check("outage").verdict == "pass"

@@ -14,7 +14,7 @@ from outlast.history._http import RequestCounts, requests_to
 from outlast.history._programs import OUTPUT_FILE, ProgramRecord, commit_function
 from outlast.history.documents import Documented
 from outlast.history.history import History
-from outlast.history.wording import joined
+from outlast.history.wording import joined, plural
 from outlast.report.findings import CheckResult
 
 
@@ -34,6 +34,7 @@ class ProgramReport(Documented):
     started_late: tuple[str, ...] = ()
     http: tuple[RequestCounts, ...] = ()
     assistance: str = ""
+    failures_observed: bool = True
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -58,6 +59,7 @@ class ProgramReport(Documented):
             tuple(table for record in history.programs for table in _started_late(history, record)),
             tuple(counted for record in history.programs for counted in _request_counts(history, record)),
             next((record.assistance for record in history.programs if record.assistance), ""),
+            all(history.ops.f_is(record.workload).any() for record in history.programs),
         )
 
     @property
@@ -74,6 +76,16 @@ class ProgramReport(Documented):
                 )
             )
         return [*notes, ("Client settings", self.connection)]
+
+
+def unobserved_failures(program: ProgramReport | None) -> str:
+    """Return what to print in place of the counts of operations if the failed ones were not observed, or ""."""
+    if program is None or program.failures_observed:
+        return ""
+    commits = (
+        "" if program.committed is None else f"The servers showed {plural(program.committed, 'commit')}. "
+    )
+    return f"{commits}Failed attempts were not observed: that needs --http or the line protocol"
 
 
 def _request_counts(history: History, record: ProgramRecord) -> Iterator[RequestCounts]:

@@ -10,6 +10,7 @@ from outlast.checkers.definition import LimitKind, definition_of
 from outlast.history._config_folder import configuration_folder
 from outlast.history.wording import plural, rounded_seconds
 from outlast.report._figures import AVAILABILITY_OF
+from outlast.report._program import unobserved_failures
 from outlast.report.cluster_logs import log_lines
 from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
@@ -107,7 +108,8 @@ def _workload(out: Lines, run: RunReport) -> None:
     ops = run.ops
     out.heading("Workload")
     probes = f" (including {plural(ops.probes, 'probe')}, which availability ignores)" if ops.probes else ""
-    out.field("Operations", f"{ops.ok:,} succeeded, {ops.fail:,} failed, {ops.info:,} unknown{probes}")
+    counted = f"{ops.ok:,} succeeded, {ops.fail:,} failed, {ops.info:,} unknown{probes}"
+    out.field("Operations", unobserved_failures(run.program) or counted)
     if run.availability is not None:
         # Rounded down, so that a run with downtime never shows 100%.
         share = f"{int(round(run.availability * 10_000, 6)) / 100:g}%"

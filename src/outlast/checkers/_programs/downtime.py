@@ -208,9 +208,9 @@ class ProgramOutage(Outage):
         if gap.ended:
             finding = replace(finding, summary=f"{finding.summary}; {recovery}", evidence=(evidence,))
         else:
-            evidence = replace(
-                evidence, message=f"no successful operation after {seconds_in(history, gap.start_ns):.1f} s"
-            )
+            if not gap.what:
+                last_s = seconds_in(history, gap.start_ns)
+                evidence = replace(evidence, message=f"no successful operation after {last_s:.1f} s")
             finding = replace(
                 finding, summary=f"at least {lasted} of downtime; {recovery}", evidence=(evidence,)
             )

@@ -79,13 +79,15 @@ class Watched:
     def _run(self, live: Live) -> Text:
         out = live.outage_s > NO_ACK_S
         counter = f"no commits for {live.outage_s:.1f} s" if out else "none"
+        counts = f"; {live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown"
         return Text.assemble(
             ("run       ", "bold"),
             literal_text(f"{live.drill}: {live.phase}, {live.elapsed_s:.0f} of {live.duration_s:.0f} s\n"),
             ("commits   ", "bold"),
             f"{sparkline(list(self._rates))} {live.rate_per_s:.0f}/s",
             "" if live.p99_ms is None else f", p99 latency {live.p99_ms:.1f} ms",
-            f"; {live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown\n",
+            counts if live.ok or live.fail or live.info else "",  # a user's program may report no operations
+            "\n",
             ("downtime  ", "bold"),
             (counter, "bold red" if out else ""),
             f" (longest so far: {live.outage_worst_s:.1f} s)",

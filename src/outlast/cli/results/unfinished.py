@@ -37,7 +37,8 @@ def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:
         say(
             f"{live.drill} on {live.system} {what}, after {live.elapsed_s:.1f} of {live.duration_s:g} s of load."
         )
-        say(f"  Operations      {live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown")
+        counts = f"{live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown"
+        say(f"  Operations      {counts if live.ok or live.fail or live.info else 'none recorded'}")
         say(f"  Longest outage  {live.outage_worst_s:.1f} s")
         for fault in live.faults:
             start_s = fault.at_s if fault.start_s is None else fault.start_s

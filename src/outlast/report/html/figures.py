@@ -11,6 +11,7 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.wording import percent_beside, rounded_seconds
 from outlast.report._figures import AVAILABILITY_OF, UNTIL_PROMOTED
+from outlast.report._program import unobserved_failures
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import RunReport
 from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
@@ -98,6 +99,7 @@ def _anomalies(checks: Sequence[CheckResult]) -> Iterator[Figure]:
 def _secondary(run: RunReport) -> Iterator[Figure]:
     ops = run.ops
     counted = f"{ops.ok:,} operations succeeded, {ops.fail:,} failed, and {ops.info:,} had an unknown outcome"
+    counted = unobserved_failures(run.program) or counted
     if run.availability is None:
         yield Figure("acked", "Successful operations", run.acked, f"{run.acked:,}", "", counted)
     else:
