@@ -42,6 +42,7 @@ def test_the_rto_is_the_limit_of_all_six_failures(cluster: str) -> None:
 
 def test_the_default_limit_grows_with_the_time_for_which_the_name_is_stale() -> None:
     assert limits()["switchover"] == 45
+    assert limits()["read-only-old-primary"] == 50
     assert limits("--set", "endpoint.stale_for=25s")["switchover"] == 65
 
 

@@ -25,6 +25,8 @@ ALLOWANCE_S: Final = 30.0
 """Without an RTO, a program may take this much longer than the cluster. A JVM caches an address for so long."""
 _DOWN_S: Final = 3
 _COMMIT_WAIT_S: Final = 20
+_READ_ONLY_MIN_S: Final = 10.0
+"""A pool must reach the standby even if it pauses between attempts, as HikariCP does for up to 5 s."""
 _ADDED_PROXY: Final = "haproxy"
 """For a cluster without a proxy. Unlike a pooler, it changes nothing about a session."""
 _LOST_REPLY: Final = "A commit succeeds, but its acknowledgement is lost"
@@ -89,8 +91,10 @@ class ProgramCatalog:
         )
         if self._endpoint is None:
             return failure
-        late = replace(self._endpoint, awaits_old_primary=True)
-        return replace(failure, spec=ENDPOINT.replace(self._spec, late))
+        stale_s = max(self._endpoint.stale_s, _READ_ONLY_MIN_S)
+        late = replace(self._endpoint, stale_for=stale_s, awaits_old_primary=True)
+        assumes = f"in read-only-old-primary, the name leads to the standby for {stale_s:g} s"
+        return ProgramFailure(replace(failure.mode, assumes=assumes), ENDPOINT.replace(self._spec, late))
 
     def _proxy_restart(self) -> ProgramFailure:
         route = self._usual.drill.route
