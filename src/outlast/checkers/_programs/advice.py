@@ -42,7 +42,8 @@ GENERAL: Final = {
         "set workload.command.restart to true."
     ),
     "program-lost-listen": (
-        "LISTEN ends with its session. Detect that the connection has closed, reconnect, and run LISTEN again. "
+        "LISTEN ends with its session. When the connection closes, reconnect and run LISTEN again. A dead host "
+        "closes no connections, so also use TCP keepalives, or send a query with a timeout every few seconds. "
         "Then read the current state from the tables, because notifications are not kept for an absent listener."
     ),
     "program-lost-lock": (

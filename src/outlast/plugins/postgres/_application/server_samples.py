@@ -21,6 +21,7 @@ from outlast.timeout_scaling import scaled
 INTERVAL_S: Final = 1.0
 _TIMEOUT_S: Final = 2.0
 _LISTEN: Final = re.compile(r'(?:^|;)\s*LISTEN\s+"?([^\s";]{1,63})', re.IGNORECASE)
+_COMMENT_OR_STRING: Final = re.compile(r"--[^\n]*|/\*.*?\*/|'[^']*'", re.DOTALL)
 _CHANGES: Final = ("insert", "update", "delete")
 
 _SESSIONS: Final = f"""
@@ -36,6 +37,11 @@ SELECT coalesce(pg_partition_root(relid), relid)::regclass::text,
        sum(seq_scan + coalesce(idx_scan, 0))::int8, sum(n_tup_ins)::int8, sum(n_tup_upd)::int8, sum(n_tup_del)::int8
 FROM pg_stat_user_tables WHERE schemaname <> 'outlast' AND relname !~ '^outlast_' GROUP BY 1
 """
+
+
+def channels_in(query: str) -> list[str]:
+    """Return the channels on which a query starts to listen."""
+    return _LISTEN.findall(_COMMENT_OR_STRING.sub(" ", query))
 
 
 class HeldSample(NamedTuple):
@@ -108,7 +114,7 @@ class ServerSampler:
     def _note_held(self, state: _ServerState, queries: dict[str, str], locks: set[str]) -> None:
         listeners = {pid: channels for pid, channels in state.listeners.items() if pid in queries}
         for pid, query in queries.items():
-            if channels := _LISTEN.findall(query):
+            if channels := channels_in(query):
                 listeners[pid] = channels if state.queries.get(pid) == query else listeners.get(pid, [])
         keys = sorted(lock.partition(" ")[2] for lock in locks & state.locks)
         self.held.append(HeldSample(now_ns(), len(listeners), list(filter(None, listeners.values())), keys))
