@@ -170,6 +170,12 @@ async def test_a_writer_does_not_hide_a_lost_listener_or_dead_processes_and_thre
     assert "some of the 8 connections of threads" in check.summary
 
 
+async def test_a_writer_does_not_hide_a_process_whose_queries_all_fail(run):
+    check = (await run(beside_a_writer("forgetful"))).report().check("outage")
+    assert (check.verdict, check.cause.rule) == ("fail", "program-repeats-error")
+    assert check.cause.sentence.endswith('prepared statement "place" does not exist')
+
+
 async def test_programs_that_reconnect_or_shrink_their_pool_pass(run):
     result = await run(beside_a_writer("listener", "leader", "shrinking"))
     (record,) = result.history.programs

@@ -96,6 +96,17 @@ def mortal():
         keep_ordering(db)
 
 
+def forgetful():
+    """It reconnects, but prepares its statement only once."""
+    db = psycopg.connect(autocommit=True)
+    db.execute("PREPARE place AS INSERT INTO orders VALUES (2)")
+    while True:
+        with contextlib.suppress(psycopg.Error):
+            db = psycopg.connect(autocommit=True) if db.closed else db
+            db.execute("EXECUTE place")
+        time.sleep(0.2)
+
+
 def threads():
     """Of eight threads, only the first reconnects."""
     for _ in range(7):

@@ -28,6 +28,7 @@ PROGRAM_CAUSES: Final = (
     "program-never-reconnected",
     "program-lost-listen",
     "program-lost-lock",
+    "program-repeats-error",
     "program-retried-commit",
 )
 """Causes that lie in the user's program. The program's checks set them, and the servers' logs cannot refine them."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import ClassVar
 
 
 class PartKind(StrEnum):
@@ -54,6 +55,26 @@ class SocketWait:
 
 
 @dataclass(frozen=True, slots=True)
+class ErrorSeries:
+    """A period in which a server kept logging an error that the program did not get before the fault.
+
+    Attributes:
+        samples: How many readings of the logs, a second apart, had the error.
+        over_ns: When it could be taken to have stopped.
+    """
+
+    REPEATED: ClassVar[int] = 3
+    """With fewer samples, the error may just be how the program noticed the fault."""
+
+    node: str
+    message: str
+    since_ns: int
+    until_ns: int
+    samples: int
+    over_ns: int
+
+
+@dataclass(frozen=True, slots=True)
 class SteadyState:
     """The observations of one program.
 
@@ -68,3 +89,4 @@ class SteadyState:
     waits: tuple[SocketWait, ...] = ()
     connections: int = 0
     drivers: tuple[str, ...] = ()
+    errors: tuple[ErrorSeries, ...] = ()

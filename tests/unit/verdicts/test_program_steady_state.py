@@ -9,8 +9,7 @@ from program_runs import BEFORE, QUICK, during, program
 from outlast.checkers._programs.downtime import ProgramOutage
 from outlast.checkers._programs.losses import SqlChecks
 from outlast.history._programs import IdComparison
-from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
-from outlast.history.history import Said
+from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait, SteadyState
 
 WRITABLE = tuple(map(s, during((0, 5), (10, 30), every=1)))
 
@@ -23,6 +22,10 @@ def wait(since, until, opened=0, is_unanswered=False):
     return SocketWait("app", "n2", s(opened), s(since), s(until), is_unanswered)
 
 
+def errors(since, until, message='prepared statement "claim" does not exist'):
+    return ErrorSeries("n1", message, s(since), s(until), until - since + 1, s(until + 3))
+
+
 def run(*seen, orders=QUICK, **record):
     """Return a run with a fault at 5 s, after which the cluster is back at 10 s."""
     state = SteadyState(
@@ -30,6 +33,7 @@ def run(*seen, orders=QUICK, **record):
         tuple(found for found in seen if isinstance(found, ProgramPart)),
         tuple(found for found in seen if isinstance(found, SocketWait)),
         connections=8,
+        errors=tuple(found for found in seen if isinstance(found, ErrorSeries)),
     )
     return program(orders, steady_state=state, writable_ns=WRITABLE, **record)
 
@@ -38,6 +42,7 @@ def outage(history, limit=12):
     return ProgramOutage("command", limit, lasting=False).check(history, 0)
 
 
+READ_ONLY = "cannot execute INSERT in a read-only transaction"
 LOCK_IS_BACK = part("lock", QUICK, 1)
 PARTS = {
     "a process reconnects": ([part("queries", QUICK)], "pass", None),
@@ -53,6 +58,16 @@ PARTS = {
     "it happened once": ([part("queries", [4])], "pass", None),
     "it had finished": ([part("queries", during((0, 2)))], "pass", None),
     "it was seen twice": ([part("queries", [1, 4])], "unknown", None),
+    "a query keeps failing": ([errors(11, 30)], "fail", "repeats-error"),
+    "a query fails for a while": ([errors(11, 15)], "pass", None),
+    "a query fails twice": ([errors(29, 30)], "pass", None),
+    "a query has just begun to fail": ([errors(25, 30)], "unknown", None),
+    "a process stays on a standby": ([errors(7, 30, READ_ONLY)], "fail", "stays-on-read-only"),
+    "a standby refuses LISTEN": (
+        [part("listen", BEFORE, 1), errors(7, 7, "cannot execute LISTEN during recovery")],
+        "fail",
+        "stays-on-read-only",
+    ),
     "a connection waits to the end": ([wait(5, 30)], "fail", "waits-for-dead-host"),
     "a connection times out": ([wait(5, 15)], "pass", None),
     "a connection still waits, within the limit": ([wait(22, 30)], "unknown", None),
@@ -81,7 +96,7 @@ def test_inserts_do_not_stand_in_for_deletes_from_the_same_table():
 
 
 def test_the_connections_that_wait_are_counted():
-    assert "7 of 8 connections waited for n2" in outage(run(*[wait(5, 30)] * 7)).summary
+    assert "7 of 8 connections waiting for n2" in outage(run(*[wait(5, 30)] * 7)).summary
 
 
 def test_a_wait_that_only_the_healing_ends_counts_from_the_fault():
@@ -89,14 +104,6 @@ def test_a_wait_that_only_the_healing_ends_counts_from_the_fault():
     assert outage(history).verdict == "pass"
     healed = replace(history.faults[0], healing_ns=s(20), healed_ns=s(20))
     assert outage(replace(history, faults=(healed,))).verdict == "fail"
-
-
-def test_writes_to_a_standby_are_named_from_its_log():
-    refusal = Said(
-        s(7), "n1", "postgresql", "ERROR:  cannot execute INSERT in a read-only transaction", 90, s(29)
-    )
-    cause = outage(replace(run(orders=BEFORE), said=(refusal,))).cause
-    assert (cause.rule, len(cause.lines)) == ("program-stays-on-read-only", 1)
 
 
 @pytest.mark.parametrize(("after", "verdict"), [([17, 24], "pass"), ([], "fail")])

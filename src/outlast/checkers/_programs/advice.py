@@ -50,6 +50,11 @@ GENERAL: Final = {
         "An advisory lock ends with its session, and a new primary does not have it. Do the protected work on "
         "the connection that holds the lock, and take the lock again after each reconnect."
     ),
+    "program-repeats-error": (
+        "Prepared statements, temporary tables and SET end with their session, so create them again on each new "
+        "connection. A logical replication slot exists only on its own server, unless the cluster copies it to the "
+        "standbys: see failover slots in PostgreSQL 17, or Patroni's permanent slots."
+    ),
     "program-retried-commit": (
         "If the connection breaks during COMMIT, the transaction may have been committed. "
         "Give each operation a unique key, and retry with INSERT ... ON CONFLICT ... DO UPDATE."
@@ -63,6 +68,7 @@ GENERAL: Final = {
 _LIBPQ_TIMEOUTS: Final = "connect_timeout=2, tcp_user_timeout=4000, keepalives_idle=1, keepalives_interval=1"
 _READ_WRITE: Final = 'target_session_attrs="read-write"'
 _PSYCOPG: Final = "pass these arguments to connect(), or put them in the pool's kwargs"
+_MERGE: Final = "merged with any other connect_args"
 _DJANGO: Final = "add this to settings.py, after DATABASES"
 _DJANGO_OPTIONS: Final = 'DATABASES["default"].setdefault("OPTIONS", {{}}).update(\n    {}\n)'
 _JDBC_URL: Final = "add this to the parameters of the JDBC URL"
@@ -113,12 +119,13 @@ SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
             ),
         ),
         "SQLAlchemy with psycopg": (
-            DriverSetting("pass this to create_engine()", f"connect_args=dict({_LIBPQ_TIMEOUTS})"),
+            DriverSetting(f"pass this to create_engine(), {_MERGE}", f"connect_args=dict({_LIBPQ_TIMEOUTS})"),
         ),
         "SQLAlchemy with asyncpg": (
             _ASYNCPG_TIMEOUTS,
             DriverSetting(
-                f"pass this to create_async_engine() {_ASYNCPG_HOSTS}", "connect_args=dict(timeout=2)"
+                f"pass this to create_async_engine(), {_MERGE} {_ASYNCPG_HOSTS}",
+                "connect_args=dict(timeout=2)",
             ),
             DriverSetting("call the function for each new connection", _SQLALCHEMY_LISTENER),
         ),
@@ -156,10 +163,12 @@ SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
         "psycopg": (DriverSetting("pass this to connect(), or put it in the pool's kwargs", _READ_WRITE),),
         "asyncpg": (DriverSetting("pass this to create_pool()", _READ_WRITE),),
         "SQLAlchemy with psycopg": (
-            DriverSetting("pass this to create_engine()", f"connect_args=dict({_READ_WRITE})"),
+            DriverSetting(f"pass this to create_engine(), {_MERGE}", f"connect_args=dict({_READ_WRITE})"),
         ),
         "SQLAlchemy with asyncpg": (
-            DriverSetting("pass this to create_async_engine()", f"connect_args=dict({_READ_WRITE})"),
+            DriverSetting(
+                f"pass this to create_async_engine(), {_MERGE}", f"connect_args=dict({_READ_WRITE})"
+            ),
         ),
         "Django": (DriverSetting(_DJANGO, _DJANGO_OPTIONS.format(_READ_WRITE)),),
         "node-postgres": (DriverSetting(f"it ignores target_session_attrs, so {_NODE_POOL}", _NODE_VERIFY),),

@@ -8,11 +8,11 @@ from itertools import pairwise
 from typing import Final
 
 from outlast.checkers._programs.advice import advice
-from outlast.checkers.causes._search import quoted_lines
+from outlast.checkers._programs.steady_state import repeated_errors
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history._programs import ProgramRecord
-from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
+from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 from outlast.history.history import History
 from outlast.history.wording import joined, plural, rounded_seconds
 from outlast.units import NS_PER_S
@@ -22,8 +22,10 @@ _PREPOSITIONS: Final = {"insert": "inserts into", "update": "updates of", "delet
 _MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
 
 
-def described_part(part: ProgramPart) -> str:
+def described_part(part: ProgramPart | ErrorSeries) -> str:
     """Return a part's name for a sentence."""
+    if isinstance(part, ErrorSeries):
+        return f"the queries that kept failing on {part.node}"
     if part.kind is PartKind.WRITES:
         change, _, table = part.name.partition(" ")
         return (
@@ -42,10 +44,10 @@ def described_part(part: ProgramPart) -> str:
 
 
 def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
-    """Return how many connections waited, for a sentence."""
+    """Return how many connections waited, as a noun phrase."""
     total = max(len(waits), record.steady_state.connections if record.steady_state else 0)
     hosts = joined(sorted({wait.host for wait in waits}))
-    return f"{len(waits)} of {plural(total, 'connection')} waited for {hosts}"
+    return f"{len(waits)} of {plural(total, 'connection')} waiting for {hosts}"
 
 
 def cause_in_program(record: ProgramRecord, rule: str, sentence: str, *, permanent: bool = True) -> Cause:
@@ -68,20 +70,24 @@ def downtime_cause(
         processes = joined(sorted({wait.process for wait in waits}))
         longest_s = max(min(wait.until_ns, history.end_ns) - wait.since_ns for wait in waits) / NS_PER_S
         sentence = (
-            f"In {processes}, {described_waits(record, waits)} for up to {rounded_seconds(longest_s)}. No reply came, "
-            "and no timeout ended the wait."
+            f"The fault left {described_waits(record, waits)}, in {processes}, for up to {rounded_seconds(longest_s)}. "
+            "No reply came, and no timeout closed the connection."
         )
         return cause_in_program(record, "program-waits-for-dead-host", sentence)
-    refusals = [
-        line for line in history.said if line.last_ns > back_ns + NS_PER_S and _READ_ONLY.search(line.text)
-    ]
-    if refusals:
+    errors = repeated_errors(record, back_ns)
+    if refusals := [series for series in errors if _READ_ONLY.search(series.message)]:
         sentence = (
             f"Your program stayed connected to {refusals[-1].node}, a standby, which refused its writes with SQLSTATE "
-            f"25006 until {seconds_in(history, refusals[-1].last_ns):.1f} s."
+            f"25006 until {seconds_in(history, refusals[-1].until_ns):.1f} s."
         )
-        cause = cause_in_program(record, "program-stays-on-read-only", sentence)
-        return Cause(cause.rule, sentence, quoted_lines(refusals[-1:], history), cause.remedy, permanent=True)
+        return cause_in_program(record, "program-stays-on-read-only", sentence)
+    if errors:
+        last = max(errors, key=lambda series: series.until_ns)
+        sentence = (
+            f"Until {seconds_in(history, last.until_ns):.1f} s, {last.node} kept logging an error that your program "
+            f"did not get before the fault: {last.message}"
+        )
+        return cause_in_program(record, "program-repeats-error", sentence)
     if found := next(_causes_of_parts(record, parts, ended=ended), None):
         return found
     since = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on"
@@ -94,11 +100,19 @@ def downtime_cause(
 
 def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, ended: bool) -> Iterator[Cause]:
     in_time = " in time" if ended else ""
+    errors = record.steady_state.errors if record.steady_state else ()
+    standbys = [series.node for series in errors if "LISTEN during recovery" in series.message]
     for part in parts:
         what = described_part(part)
         if part.kind is PartKind.PROCESSES:
             sentence = f"Your program ran {what} before the fault. At least one exited, and none replaced it{in_time}."
             yield cause_in_program(record, "program-exited", sentence)
+        elif part.kind is PartKind.LISTEN and standbys:
+            sentence = (
+                f"Your program ran LISTEN on {standbys[-1]}, a standby, which refused it with SQLSTATE 25006. "
+                f"It did not listen on the primary{in_time}."
+            )
+            yield cause_in_program(record, "program-stays-on-read-only", sentence)
         elif part.kind is PartKind.LISTEN:
             sentence = (
                 f"The fault ended the session with {what}, and your program did not listen again{in_time}."

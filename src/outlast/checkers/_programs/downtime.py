@@ -12,14 +12,20 @@ import numpy as np
 from outlast.checkers._programs.diagnosis import described_part, described_waits, downtime_cause
 from outlast.checkers._programs.losses import listed, with_headline
 from outlast.checkers._programs.requests import record_of
-from outlast.checkers._programs.steady_state import MARGIN_NS, late_parts, rhythm_of, stuck_connections
+from outlast.checkers._programs.steady_state import (
+    MARGIN_NS,
+    late_parts,
+    repeated_errors,
+    rhythm_of,
+    stuck_connections,
+)
 from outlast.checkers.availability.command import ENDED
 from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Evidence, Finding, Verdict, worst
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
 from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
+from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 from outlast.history.history import JSON, History
 from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.history.wording import rounded_seconds, seconds_beside
@@ -117,7 +123,7 @@ class ProgramOutage(Outage):
         self, history: History, record: ProgramRecord, overall: _Gap, resumed_ns: int
     ) -> _Gap | None:
         """Return the worst gap among the parts that were still down when the rest had resumed, or None."""
-        late: list[tuple[ProgramPart | SocketWait, _Gap]] = []
+        late: list[tuple[ProgramPart | SocketWait | ErrorSeries, _Gap]] = []
         for found in late_parts(history, record, resumed_ns):
             gap = self._with_period(history, overall, found.start_ns, found.end_ns, ended=found.ended)
             if gap.finding.verdict is Verdict.FAIL and found.certain_ns <= (self.limit or 0) * NS_PER_S:
@@ -129,15 +135,21 @@ class ProgramOutage(Outage):
             if end_ns > max(resumed_ns, wait.since_ns) + MARGIN_NS:
                 ended = end_ns < history.end_ns - NS_PER_S
                 late.append((wait, self._with_period(history, overall, wait.since_ns, end_ns, ended=ended)))
+        for series in repeated_errors(record, resumed_ns):
+            # Errors that begin when the rest resumes show a part that has not worked since the outage began.
+            start_ns = min(series.since_ns, max(overall.start_ns, history.faults[0].started_ns))
+            start_ns = start_ns if series.since_ns < resumed_ns + MARGIN_NS else series.since_ns
+            ended = series.over_ns < history.end_ns
+            end_ns = min(series.until_ns, history.end_ns)
+            late.append((series, self._with_period(history, overall, start_ns, end_ns, ended=ended)))
         if not late:
             return None
         gap = _worst([gap for _, gap in late])
         alike = [what for what, other in late if other.finding.verdict is gap.finding.verdict]
         parts = [what for what in alike if isinstance(what, ProgramPart)]
         waits = [what for what in alike if isinstance(what, SocketWait)]
-        gap = gap._replace(
-            what=described_waits(record, waits) if waits else listed([*map(described_part, parts)])
-        )
+        names = dict.fromkeys(described_part(what) for what in alike if not isinstance(what, SocketWait))
+        gap = gap._replace(what=described_waits(record, waits) if waits else listed(list(names)))
         back_ns = min(resumed_ns, _cluster_back_ns(history, record, overall) or resumed_ns)
         cause = downtime_cause(history, record, parts, waits, back_ns=back_ns, ended=gap.ended)
         finding = self._described(history, gap, back_ns, cause)

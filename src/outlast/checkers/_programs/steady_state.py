@@ -17,7 +17,7 @@ import numpy as np
 
 from outlast.checkers.durability.writes import durable_acks_of
 from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history._steady_state import PartKind, ProgramPart, SocketWait
+from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 from outlast.history.history import FaultRecord, History
 from outlast.units import NS_PER_S
 
@@ -129,6 +129,16 @@ def _late(
         ended = end_ns < history.end_ns
         if end_ns > max(start_ns, resumed_ns) + rhythm.slack_ns + (MARGIN_NS if ended else NS_PER_S):
             yield LatePart(part, rhythm, start_ns, end_ns, ended)
+
+
+def repeated_errors(record: ProgramRecord, after_ns: int) -> list[ErrorSeries]:
+    """Return the errors that a program began to get after a fault, and still got well after this time."""
+    errors = record.steady_state.errors if record.steady_state else ()
+    return [
+        series
+        for series in errors
+        if series.samples >= ErrorSeries.REPEATED and series.until_ns > after_ns + NS_PER_S
+    ]
 
 
 def is_stuck(wait: SocketWait, fault_ns: int) -> bool:

@@ -9,12 +9,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from outlast._secrets import redacted_log
 from outlast.checkers._programs.steady_state import Rhythm, is_stuck, rhythm_of
 from outlast.clock import now_ns
-from outlast.history._steady_state import PartKind, ProgramPart, SocketWait, SteadyState
+from outlast.clusters.service_registry import log_files
+from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait, SteadyState
 from outlast.plugins.postgres._application.process_samples import ProcessSample
 from outlast.plugins.postgres._application.process_work import SETTLED_NS, ProcessWork
-from outlast.plugins.postgres._application.server_samples import ServerSampler
+from outlast.plugins.postgres._application.server_errors import ServerErrors
+from outlast.plugins.postgres._application.server_samples import INTERVAL_S, ServerSampler
 from outlast.plugins.postgres._application.watch import CommitWatch
 from outlast.systems.base import Cluster
 from outlast.systems.wait import stop_polling
@@ -38,7 +41,8 @@ class ActivityWatch:
         error: Why its connections could not be observed, or "".
     """
 
-    def __init__(self, cluster: Cluster, file: Path, watch: CommitWatch) -> None:
+    def __init__(self, cluster: Cluster, file: Path, watch: CommitWatch, secrets: Sequence[str]) -> None:
+        self._secrets = secrets
         self._cluster = cluster
         self._file = file
         self._offset = 0
@@ -49,10 +53,11 @@ class ActivityWatch:
         self._connected: set[str] = set()
         self._connections: list[tuple[int, int]] = []
         self._work = ProcessWork()
+        self._errors = ServerErrors()
         self._waits: list[SocketWait] = []
         self._open_waits: dict[int, SocketWait] = {}
         self._drivers: set[str] = set()
-        self._steady: tuple[int, list[tuple[int, Rhythm]]] = (0, [])
+        self._steady: tuple[int, list[tuple[int, int]]] = (0, [])
         self.since_ns = self.fault_ns = 0
         self.error = ""
 
@@ -62,6 +67,14 @@ class ActivityWatch:
         self._tasks = [
             asyncio.create_task(self._servers.sample(node.name)) for node in self._cluster.spec.nodes
         ]
+        self._tasks.append(asyncio.create_task(self._follow_logs()))
+
+    async def _follow_logs(self) -> None:
+        while True:
+            at_ns = now_ns()
+            for node in self._cluster.spec.nodes:
+                self._errors.read(node.name, log_files(self._cluster, node.name).values(), at_ns)
+            await asyncio.sleep(INTERVAL_S)
 
     async def stop(self) -> None:
         """Stop that."""
@@ -85,36 +98,48 @@ class ActivityWatch:
     def last_seen(self) -> list[tuple[int, int]]:
         """Return when each steady part last worked, and for how long it may then pause.
 
-        A connection that is stuck has not worked since the fault, or since it was opened.
+        A connection that is stuck, or a query that keeps failing, has not worked since the fault or since it began.
         """
         refreshed_ns, steady = self._steady
         if now_ns() > refreshed_ns + _REFRESH_NS:
             self._read()
-            steady = [
-                (part.times_ns[-1], rhythm)
-                for part in self._parts(self.fault_ns)
-                if (rhythm := rhythm_of(part, self.since_ns, self.fault_ns))
-            ]
+            rhythms = self._rhythms(self.fault_ns)
+            steady = [(part.times_ns[-1], rhythm.slack_ns) for part, rhythm in rhythms]
+            errors = self._new_errors(self.fault_ns, rhythms)
+            steady += [(series.since_ns, 0) for series in errors if series.over_ns > now_ns()]
             self._steady = now_ns(), steady
         stuck = [wait for wait in self._open_waits.values() if is_stuck(wait, self.fault_ns)]
-        return [
-            *((last_ns, rhythm.slack_ns) for last_ns, rhythm in steady),
-            *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck),
-        ]
+        return [*steady, *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck)]
 
     def recorded(self, fault_ns: int) -> SteadyState:
         """Return the observations of a run. They leave out the writes, for which the WAL has exact times."""
         self._read()
-        parts = [part for part in self._parts(fault_ns) if part.kind is not PartKind.WRITES]
+        rhythms = self._rhythms(fault_ns)
         waits = [*self._waits, *self._open_waits.values()]
         before = [count for at_ns, count in self._connections if at_ns < fault_ns]
         return SteadyState(
             self.since_ns,
-            tuple(part for part in parts if rhythm_of(part, self.since_ns, fault_ns)),
+            tuple(part for part, _ in rhythms if part.kind is not PartKind.WRITES),
             tuple(wait for wait in waits if wait.until_ns - wait.since_ns >= _RECORDED_WAIT_NS),
             before[-1] if before else 0,
             tuple(sorted(self._drivers)),
+            tuple(self._new_errors(fault_ns, rhythms)),
         )
+
+    def _rhythms(self, fault_ns: int) -> list[tuple[ProgramPart, Rhythm]]:
+        parts = self._parts(fault_ns)
+        return [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, self.since_ns, fault_ns))]
+
+    def _new_errors(
+        self, fault_ns: int, rhythms: Sequence[tuple[ProgramPart, Rhythm]]
+    ) -> Iterator[ErrorSeries]:
+        pause_ns = max(
+            (rhythm.pause_ns for part, rhythm in rhythms if part.kind is not PartKind.READS), default=0
+        )
+        if not fault_ns:
+            return
+        for series in self._errors.new_series(self.since_ns, fault_ns, pause_ns):
+            yield replace(series, message=redacted_log(series.message, self._secrets))
 
     def _parts(self, fault_ns: int) -> Iterator[ProgramPart]:
         for name in sorted(self._connected):

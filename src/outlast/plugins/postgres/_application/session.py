@@ -84,7 +84,9 @@ class ProgramSession:
         self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
         self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
         samples = self._host.folder / f"{config.name}{worker.SAMPLES_SUFFIX}"
-        self._activity = ActivityWatch(self._cluster, samples, self._watch) if self._watch else None
+        self._activity = (
+            ActivityWatch(self._cluster, samples, self._watch, self._secrets) if self._watch else None
+        )
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
