@@ -6,6 +6,7 @@ within the downtime limit.
 
 import json
 import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -103,3 +104,56 @@ def test_each_program_passes_with_its_printed_settings(tmp_path, monkeypatch, ru
     result = run_programs(rule, [NEVER_RECONNECTED, EXITED, rule], tmp_path)
     assert not_recovered(result) == set()
     assert result["verdict"] == "pass", result["checks"]
+
+
+LISTENER = """
+import sys, threading, time, psycopg
+
+def connected(work, again):
+    while True:
+        try:
+            with psycopg.connect(autocommit=True, target_session_attrs="read-write", connect_timeout=2) as db:
+                work(db)
+        except psycopg.OperationalError:
+            if not again:
+                return
+            time.sleep(0.3)
+
+def post(db):
+    while True:
+        db.execute("INSERT INTO messages DEFAULT VALUES; NOTIFY chat")
+        time.sleep(0.2)
+
+received = []
+def listen(db):
+    db.execute("-- for new messages\\nLISTEN chat")
+    if received:  # the server now shows this as the session's last query
+        db.execute("SELECT count(*) FROM messages")
+    for notification in db.notifies():
+        received.append(notification)
+
+threading.Thread(target=connected, args=(listen, sys.argv[1] == "True"), daemon=True).start()
+connected(post, True)
+"""
+
+
+@pytest.mark.parametrize("follows_advice", [False, True])
+def test_a_listener_passes_only_if_it_listens_again(tmp_path, monkeypatch, follows_advice):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "chat.py").write_text(LISTENER)
+    command = {
+        "setup": 'psql -c "CREATE TABLE messages (id serial)"',
+        "argv": [sys.executable, "chat.py", str(follows_advice)],
+    }
+    drill = {
+        "workload": {"command": command},
+        "timeline": [FAILOVER],
+        "duration": 25,
+        "checks": {"outage_s": 20},
+    }
+    (tmp_path / "drill.yaml").write_text(json.dumps(drill))
+    result = outlast("drill", "drill.yaml", "--system=managed", "--json", timeout_s=400).json
+    rules = [check["cause"]["rule"] for check in result["checks"] if check.get("cause")]
+    assert (result["verdict"], rules) == (
+        ("pass", []) if follows_advice else ("fail", ["program-lost-listen"])
+    )

@@ -51,6 +51,7 @@ class ActivityWatch:
         self._tasks: list[asyncio.Task[None]] = []
         self._executables: list[tuple[int, dict[str, int]]] = []
         self._connected: set[str] = set()
+        self._notified: list[tuple[int, int]] = []
         self._connections: list[tuple[int, int]] = []
         self._work = ProcessWork()
         self._errors = ServerErrors()
@@ -152,6 +153,7 @@ class ActivityWatch:
         if before := [sample for sample in held if sample.at_ns < fault_ns]:
             channels = sorted({channel for session in before[-1].channels for channel in session})
             counts = [(sample.at_ns, len(sample.channels), sample.listeners) for sample in held]
+            counts = sorted([*counts, *self._notified_listeners(fault_ns)])
             yield from _counted(PartKind.LISTEN, ", ".join(channels), counts, fault_ns)
             settled = [set(sample.locks) for sample in before if sample.at_ns > fault_ns - SETTLED_NS]
             keys = set(before[-1].locks).intersection(*settled)
@@ -163,6 +165,16 @@ class ActivityWatch:
         for name, times in list(self._watch.work_ns.items()):
             if times:
                 yield ProgramPart(PartKind.WRITES, name, tuple(times))
+
+    def _notified_listeners(self, fault_ns: int) -> Iterator[tuple[int, int, int]]:
+        """Yield the samples after the fault in which as many connections were notified as before it.
+
+        The servers do not show a listener that runs another query at once, for example to read what it missed.
+        """
+        usual = max((count for at_ns, count in self._notified if at_ns < fault_ns), default=0)
+        yield from (
+            (at_ns, 0, count) for at_ns, count in self._notified if at_ns > fault_ns and count >= usual
+        )
 
     def _read(self) -> None:
         """Take in the complete lines that the worker has added."""
@@ -183,6 +195,7 @@ class ActivityWatch:
         self._executables.append((at_ns, sample["executables"]))
         self._connections.append((at_ns, len(sample["connections"])))
         self._connected.update(connection["executable"] for connection in sample["connections"])
+        self._notified.append((at_ns, sum(connection["is_notified"] for connection in sample["connections"])))
         self._work.add(sample)
         ended, self._open_waits = self._open_waits, {}
         for connection in sample["connections"]:

@@ -21,6 +21,8 @@ from outlast.plugins.postgres._application.drivers import drivers_of
 from outlast.plugins.postgres._application.sockets import ClientSocket, tcp_connections
 
 INTERVAL_S: Final = 0.5
+_SMALL_SEGMENT_BYTES: Final = 1000
+"""A result that takes several samples to arrive fills its segments, and a notification seldom does."""
 _NAME_WORDS: Final = 3
 _PLAIN_WORD: Final = re.compile(r"[\w.:-]{1,40}")
 
@@ -31,6 +33,7 @@ class SampledConnection(TypedDict):
     Attributes:
         replies: How many it has received since the previous sample.
         waits_since_ns: 0 unless it has waited for a reply all that time.
+        is_notified: Whether it received a small message once more, without having sent anything in between.
     """
 
     inode: int
@@ -41,6 +44,7 @@ class SampledConnection(TypedDict):
     replies: int
     waits_since_ns: int
     is_unanswered: bool
+    is_notified: bool
 
 
 class ProcessSample(TypedDict):
@@ -71,6 +75,8 @@ class _Tracked:
     last: ClientSocket
     opened_ns: int
     waits_since_ns: int = 0
+    deliveries: int = 0
+    """The samples in which it received small messages, since it last sent anything. The first may be a slow reply."""
     owner: tuple[str, str] | None = None
     """The name and the executable of its process, once they have been looked up. They are "" if it is Outlast's."""
 
@@ -143,6 +149,8 @@ class _ProcessSampler:
         still_waits = found.is_waiting and tracked.last.is_waiting and not replies
         began_ns = at_ns - int(INTERVAL_S * 1e9)
         tracked.waits_since_ns = (tracked.waits_since_ns or began_ns) if still_waits else 0
+        is_delivery = 0 < found.received_bytes - tracked.last.received_bytes < replies * _SMALL_SEGMENT_BYTES
+        tracked.deliveries = tracked.deliveries + is_delivery if found.sent == tracked.last.sent else 0
         tracked.last = found
         process, executable = tracked.owner or ("", "")
         return SampledConnection(
@@ -154,6 +162,7 @@ class _ProcessSampler:
             replies=replies,
             waits_since_ns=tracked.waits_since_ns,
             is_unanswered=found.is_unanswered,
+            is_notified=is_delivery and tracked.deliveries > 1,
         )
 
 

@@ -17,8 +17,9 @@ _HEADER: Final = struct.Struct("=IH10x")
 _SOCKET: Final = struct.Struct("=BB22x16s20xI4xI")
 """Of inet_diag_msg: the family, the state, the peer's address, the bytes not yet acknowledged, and the inode."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
-_TCP_INFO: Final = struct.Struct("=44xI4xI96xI")
-"""Of tcp_info: the milliseconds since data was last sent and last received, and the data segments received."""
+_TCP_INFO: Final = struct.Struct("=44xI4xI72xQ16xII")
+"""Of tcp_info: the milliseconds since data was last sent and last received, the bytes received, and the data segments
+received and sent."""
 
 
 class ClientSocket(NamedTuple):
@@ -26,6 +27,7 @@ class ClientSocket(NamedTuple):
 
     Attributes:
         received: The segments with data so far. Most replies are one segment.
+        sent: The segments with data that it has sent.
         is_waiting: Whether it is still connecting, or has sent data since it last received any.
         is_unanswered: Whether the peer's kernel has yet to acknowledge that.
     """
@@ -33,6 +35,8 @@ class ClientSocket(NamedTuple):
     inode: int
     peer: str
     received: int
+    received_bytes: int
+    sent: int
     is_waiting: bool
     is_unanswered: bool
 
@@ -65,13 +69,16 @@ def _dump(kernel: socket.socket, family: int) -> Iterator[bytes]:
 def _connection(message: bytes) -> ClientSocket:
     family, state, address, unacknowledged, inode = _SOCKET.unpack_from(message)
     peer = socket.inet_ntop(family, address[:4] if family == socket.AF_INET else address)
-    sent_ms = received_ms = received = 0
+    sent_ms = received_ms = received_bytes = received = sent = 0
     at = _SOCKET.size
     while at < len(message):
         length, kind = _ATTRIBUTE.unpack_from(message, at)
         if kind == _INFO:
-            sent_ms, received_ms, received = _TCP_INFO.unpack_from(message, at + _ATTRIBUTE.size)
+            counters = _TCP_INFO.unpack_from(message, at + _ATTRIBUTE.size)
+            sent_ms, received_ms, received_bytes, received, sent = counters
         at += length + 3 & ~3
     is_unanswered = state == _SYN_SENT or unacknowledged > 0
     is_waiting = is_unanswered or sent_ms < received_ms
-    return ClientSocket(inode, peer.removeprefix("::ffff:"), received, is_waiting, is_unanswered)
+    return ClientSocket(
+        inode, peer.removeprefix("::ffff:"), received, received_bytes, sent, is_waiting, is_unanswered
+    )
