@@ -211,7 +211,9 @@ def advice(rule: str, drivers: Collection[str]) -> str:
     lines = [GENERAL[rule]]
     stacks = _stacks(drivers)
     if not stacks and rule in SETTINGS:
-        lines.append("Outlast did not recognise your driver, so it cannot name the settings.")
+        lines.append(
+            "Outlast did not recognise your driver, so it cannot name the settings. See docs/guides/driver-settings.md."
+        )
     for stack in stacks:
         for index, setting in enumerate(SETTINGS.get(rule, {}).get(stack, ())):
             lines.append(f"{'Then' if index else f'For {stack}:'} {setting.instruction}:")

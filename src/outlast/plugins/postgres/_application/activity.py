@@ -99,7 +99,7 @@ class ActivityWatch:
     def last_seen(self) -> list[tuple[int, int]]:
         """Return when each steady part last worked, and for how long it may then pause.
 
-        A connection that is stuck, or a query that keeps failing, has not worked since the fault or since it began.
+        A query that keeps failing has not worked since the fault. Nor has a stuck connection, unless it is newer.
         """
         refreshed_ns, steady = self._steady
         if now_ns() > refreshed_ns + _REFRESH_NS:
@@ -107,7 +107,7 @@ class ActivityWatch:
             rhythms = self._rhythms(self.fault_ns)
             steady = [(part.times_ns[-1], rhythm.slack_ns) for part, rhythm in rhythms]
             errors = self._new_errors(self.fault_ns, rhythms)
-            steady += [(series.since_ns, 0) for series in errors if series.over_ns > now_ns()]
+            steady += [(self.fault_ns, 0) for series in errors if series.over_ns > now_ns()]
             self._steady = now_ns(), steady
         stuck = [wait for wait in self._open_waits.values() if is_stuck(wait, self.fault_ns)]
         return [*steady, *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck)]

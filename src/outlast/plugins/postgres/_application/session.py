@@ -61,6 +61,7 @@ _CATCH_UP_S: Final = 120.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
+_CONFIRM_NS: Final = 2 * NS_PER_S
 _LEARN_S: Final = 5.0
 _LEARN_MAX_S: Final = 50.0
 """Long enough to see a job three times that runs every 15 s."""
@@ -89,6 +90,7 @@ class ProgramSession:
         )
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
+        self._answers: list[tuple[int, int]] = []
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
         self._secrets += http_settings.secrets(settings.http, self._variables)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
@@ -211,10 +213,15 @@ class ProgramSession:
         activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
 
     def last_ack_ns(self) -> int:
-        """Return when all parts of the program were last seen working. One that has exited is not waited for."""
-        ops = self._recent_ops()
+        """Return when all parts of the program were last seen working. One that has exited is not waited for.
+
+        The answer is the earliest of the last two seconds, because an error takes that long to show in the logs.
+        """
+        ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
-        return min([self._last_work_ns(ops), *urls_ns])
+        self._answers = [answer for answer in self._answers if answer[0] > at_ns - _CONFIRM_NS]
+        self._answers.append((at_ns, min([self._last_work_ns(ops), *urls_ns])))
+        return min(worked_ns for _, worked_ns in self._answers)
 
     def _last_work_ns(self, ops: Ops) -> int:
         if ops.f_is(ENDED).sum() > len(self._settings.processes):
