@@ -109,9 +109,11 @@ class StackCluster(HostControl, FeaturedServers):
             raise psycopg.OperationalError("its host is powered off")
         superuser = self.facts["superuser"]
         options = f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local"
-        options += f" -c role={user}" * (user != "postgres")
+        if user != "postgres":
+            options += f" -c role={user}"
+        ways = [self._ways[node]] if node in self._ways else self._ways_to(node)
         errors = []
-        for host, port in [self._ways[node]] if node in self._ways else self._ways_to(node):
+        for host, port in ways:
             dsn = make_conninfo(
                 host=host,
                 hostaddr="",

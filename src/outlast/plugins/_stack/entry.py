@@ -79,11 +79,11 @@ def entry_of(stack: Stack) -> str:
     ends = dict.fromkeys([end for end in chosen if end[0] in virtual.values()] or chosen)
     entry = f"host={','.join(names.get(host, host) for host, _ in ends)} port={','.join(str(port) for _, port in ends)}"
     has_certificate = not listeners and "ssl_cert_file" in statements(places[0][0]) and uses_tls(stack)
-    return (
-        entry
-        + " target_session_attrs=read-write" * (len(ends) > 1)
-        + " sslmode=verify-full" * has_certificate
-    )
+    if len(ends) > 1:
+        entry += " target_session_attrs=read-write"
+    if has_certificate:
+        entry += " sslmode=verify-full"
+    return entry
 
 
 def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:

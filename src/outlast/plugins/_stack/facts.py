@@ -104,10 +104,12 @@ def logins(stack: Stack) -> dict[str, tuple[str, str]]:
 def version_of(stack: Stack) -> int | None:
     """Return the major version of PostgreSQL in the paths that the files name, or else in ``versions.txt``."""
     patroni = Deployment(stack).patroni
-    for service in patroni.services[:1]:
+    if patroni.services:
+        service = patroni.services[0]
         if version := postgres_version(service, local_config(service).postgresql(patroni.dynamic)):
             return version
-    for host in (service.host for service in running(stack, "patroni", "postgres")[:1]):
+    if servers := running(stack, "patroni", "postgres"):
+        host = servers[0].host
         text = code_of(statements(host))  # a unit or a script may name the programs
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
             return int(found[1])
@@ -135,7 +137,9 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
         *(cluster.parameters_on(service)[key].text for service in cluster.services),
     ]
     names = str(next(filter(None, stated), ""))
-    return "off" if not names else "quorum" if standby_names(names).quorum else "strict"
+    if not names:
+        return "off"
+    return "quorum" if standby_names(names).quorum else "strict"
 
 
 def delays(stack: Stack) -> Iterator[tuple[str, float]]:
@@ -154,8 +158,8 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
         yield from max(waits, key=lambda own: sum(seconds for _, seconds in own), default=[])
     if rise_s := max((haproxy.time_to_mark_up_s for haproxy in deployment.haproxy), default=0):
         yield "HAProxy's rise", rise_s
-    for pooler in running(stack, "pgbouncer")[:1]:
-        yield "server_login_retry", pgbouncer_of(pooler).login_retry_s
+    if poolers := running(stack, "pgbouncer"):
+        yield "server_login_retry", pgbouncer_of(poolers[0]).login_retry_s
     yield "a margin of", MARGIN_S
 
 

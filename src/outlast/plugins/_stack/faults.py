@@ -162,9 +162,10 @@ class SharedHostDcsSignal(DcsSignal):
         """Hold the units, and signal."""
         from outlast.plugins._stack.hosts import run_on  # here: listing the faults must stay quick
 
-        for target in injection.targets if self.number is signal.SIGKILL else ():
-            unit = facts_of(cluster.spec)["hosts"][target]["units"][str(injection.params["process"])]
-            await run_on(cluster.lab.hosts[target], "outlast-hold", unit)
+        if self.number is signal.SIGKILL:
+            for target in injection.targets:
+                unit = facts_of(cluster.spec)["hosts"][target]["units"][str(injection.params["process"])]
+                await run_on(cluster.lab.hosts[target], "outlast-hold", unit)
         await super().act(cluster, injection)
 
 

@@ -76,7 +76,9 @@ def supply_first_boots(stack: Stack) -> None:
             stack.differ(
                 host.name, "it replicates from another host", f"in the lab it follows {primary.host.name}"
             )
-    for host in () if has_pgpass else stack.hosts:
+    if has_pgpass:
+        return
+    for host in stack.hosts:
         host.supply(
             f"{postgres_home(host)}/.pgpass", "".join(_pgpass_line(*login) for login in passwords.items())
         )
@@ -151,9 +153,14 @@ class _NewServer:
             yield self._base_backup(stack, primary)
         yield from self._configure()
         yield f"sudo systemctl start {quote(self.postgres.unit.name)}"
-        if repmgr:
-            role = "primary" if self is primary else f"{source} witness" if self.is_witness else "standby"
-            yield f"{repmgr} {role} register"
+        if not repmgr:
+            return
+        if self is primary:
+            yield f"{repmgr} primary register"
+        elif self.is_witness:
+            yield f"{repmgr} {source} witness register"
+        else:
+            yield f"{repmgr} standby register"
 
     def _create(self, passwords: Mapping[str, str]) -> Iterator[str]:
         """Single-user mode needs no rule in pg_hba.conf."""

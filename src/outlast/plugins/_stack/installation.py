@@ -362,20 +362,22 @@ class Installation:
         if not is_pending:
             done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")
             is_pending = '"Replica"' in done.stdout and not re.search("(Sync|Quorum) Standby", done.stdout)
-        return "the DCS names no synchronous standby" * is_pending
+        return "the DCS names no synchronous standby" if is_pending else ""
 
     async def _no_entry(self) -> str:
         """A proxy that has just started takes every server for healthy, so several connections in a row must work."""
         client, dsn = self._lab.hosts[CLIENT_HOST], self._cluster.routes()[0].dsn
-        probes = ["-c", r"\connect", "-c", "CREATE TEMP TABLE outlast_probe () ON COMMIT DROP"] * (
-            len(self._nodes) + 1
-        )
-        argv = [self._postgres.program("psql"), "-Xqw", "-v", "ON_ERROR_STOP=1", *probes[2:], dsn]
+        write = ["-c", "CREATE TEMP TABLE outlast_probe () ON COMMIT DROP"]
+        reconnect = ["-c", r"\connect"]
+        probes = write + (reconnect + write) * len(self._nodes)
+        argv = [self._postgres.program("psql"), "-Xqw", "-v", "ON_ERROR_STOP=1", *probes, dsn]
         done = await client.run(
             Program("psql", argv, "log/entry.log", {"PGPASSFILE": str(client.folder / PASSFILE)}),
             timeout_s=STEP_S,
         )
-        return " ".join(done.stderr.split()) or "psql failed" if done.code else ""
+        if not done.code:
+            return ""
+        return " ".join(done.stderr.split()) or "psql failed"
 
     async def _wait(self, unmet: Unmet, what: str, suspects: Iterable[StackHost], more_s: float = 0) -> None:
         report_s = time.monotonic() + REPORT_S

@@ -88,7 +88,9 @@ def withhold_programs(stack: Stack) -> None:
     """Make the programs that a service could not run fail in the lab too."""
     for host in stack.hosts:
         observed = stack.observed.host(host.name) if stack.observed else None
-        for permission in observed.permissions if observed else ():
+        if not observed:
+            continue
+        for permission in observed.permissions:
             if (
                 permission.use == "run"
                 and permission.problem

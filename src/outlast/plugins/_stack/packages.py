@@ -85,7 +85,9 @@ async def _from_debian(name: str, staging: Path) -> None:
 def _merge(unpacked: Path, usr: Path) -> None:
     """Move the packages' programs and libraries below usr."""
     for top in ("usr", "bin", "sbin", "lib", "lib64"):
-        for path in [] if (unpacked / top).is_symlink() else sorted((unpacked / top).rglob("*")):
+        if (unpacked / top).is_symlink():
+            continue
+        for path in sorted((unpacked / top).rglob("*")):
             target = usr / str(path.relative_to(unpacked)).removeprefix("usr/")
             link = str(path.readlink()) if path.is_symlink() else ""
             if not link and path.is_dir():
@@ -95,5 +97,5 @@ def _merge(unpacked: Path, usr: Path) -> None:
                 shutil.copy(unpacked / link[1:], target)  # a host has its own /etc
             elif not (link and target.exists()):  # /bin/ip and /usr/bin/ip may be a file and a link to it
                 path.replace(target)
-    for java in sorted(usr.glob("lib/jvm/*/bin/java"))[-1:]:  # normally linked by the package's script
+    if java := max(usr.glob("lib/jvm/*/bin/java"), default=None):  # normally linked by the package's script
         (usr / "bin/java").symlink_to(".." / java.relative_to(usr))

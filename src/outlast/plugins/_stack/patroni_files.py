@@ -39,11 +39,11 @@ def hold_back(stack: Stack) -> None:
             *(service.unit.name for service in services_of(host) if service.program == "postgres"),
         )
         data = host_facts(host)["data"].rstrip("/")
-        for path in host.matching(f"{data}/*") if data else ():
-            host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
-        for directory in [
-            directory for directory in included_directories(host) if directory.startswith(DATA_FILES)
-        ]:
+        if data:
+            for path in host.matching(f"{data}/*"):
+                host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
+        in_data = [directory for directory in included_directories(host) if directory.startswith(DATA_FILES)]
+        for directory in in_data:
             host.supply(f"{directory}/.keep", "")
         if "pg_createcluster" in statements(host):
             _set_configuration_aside(host, config_directory(patroni))

@@ -214,7 +214,7 @@ def _document(
         digest=stack.digest(),
         unobserved=observed.unobserved(stack),
         manager=facts.manager_of(stack),
-        entry=entry_of(stack) + f" dbname={alias}" * (alias != database),
+        entry=entry_of(stack) + (f" dbname={alias}" if alias != database else ""),
         superuser=facts.logins(stack)["superuser"][0],
         hosts=hosts,
         names={host.name: host.address for host in stack.hosts} | stack.names,

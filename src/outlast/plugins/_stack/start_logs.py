@@ -64,8 +64,10 @@ class StartLogs:
     def failure_of(self, service: HostService) -> str:
         """Return the message for a unit that has failed."""
         host, name = service.host, service.unit.name
-        names = dict.fromkeys([unit_log(service.unit), *["postgresql"] * (service.program == "patroni")])
-        logs = [self.text(host, name) for name in names]
+        log_names = [unit_log(service.unit)]
+        if service.program == "patroni" and "postgresql" not in log_names:
+            log_names.append("postgresql")
+        logs = [self.text(host, log_name) for log_name in log_names]
         if f"{name}.service is failed (timeout" in self.text(host, "systemd"):
             what = f"did not become ready on {host.name} in time (Type={service.unit.get('Type', 'simple')})"
         elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):

@@ -160,9 +160,12 @@ class UnitSupervisor:
             except TimeoutError:
                 status = None
             is_clean = status in _CLEAN or unit.lists_status("SuccessExitStatus", status)
-            ending = (
-                "timeout" if status is None else "clean" if is_clean else "signal" if status < 0 else "status"
-            )
+            if status is None:
+                ending = "timeout"
+            elif is_clean:
+                ending = "clean"
+            else:
+                ending = "signal" if status < 0 else "status"
             await self._shut_down()
             self._enter("inactive" if is_clean else "failed", f" ({ending} {abs(status or 0)})")
             delay_s = unit.seconds("RestartSec", default=0.1)

@@ -56,10 +56,10 @@ def _post(path: str, body: str) -> bytes:
 
 def _first_answer(question: bytes, pattern: str) -> re.Match[str] | None:
     listeners = _listeners()
-    for port, address in [
-        listener for listener in listeners if listener[0] in _USUAL_CLIENT_PORTS
-    ] or listeners:
-        for uses_tls in (False, True) if Path(CERTIFICATE).exists() else (False,):
+    on_usual_ports = [listener for listener in listeners if listener[0] in _USUAL_CLIENT_PORTS]
+    for port, address in on_usual_ports or listeners:
+        tls_choices = (False, True) if Path(CERTIFICATE).exists() else (False,)
+        for uses_tls in tls_choices:
             try:
                 answer = _ask(address, port, question, pattern, uses_tls=uses_tls)
             except TimeoutError:

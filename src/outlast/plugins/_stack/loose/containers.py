@@ -277,9 +277,11 @@ class _ContainerHost:
     def _supply_start(self, config: str, files: dict[str, LooseFile]) -> None:
         container, variables = self.container, self._variables()
         directories = [path for path in as_mapping(container.service.get("volumes")) if path not in files]
+        if self.program == "consul":
+            directories.append("/consul/config")
         workdir = container.text("working_dir") or (container.stage.workdir if container.stage else "/")
         steps = [
-            f"mkdir -p -m 700 {join([workdir, *directories, *['/consul/config'] * (self.program == 'consul')])}",
+            f"mkdir -p -m 700 {join([workdir, *directories])}",
             f"cd {quote(workdir)}",
             *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in self._versions()[:1]),
             f"exec {join(self._argv(config))}",
@@ -419,7 +421,8 @@ class _ContainerHost:
         absent = [file.name for file in container.files if file.target not in files]
         for name in dict.fromkeys([*container.missing, *absent]):
             self._differ(f"{name} is not among the given files", "the lab's host lacks it")
-        for run in container.stage.runs if container.stage else ():
+        build_steps = container.stage.runs if container.stage else ()
+        for run in build_steps:
             for name in (Path(path).name for path in files):
                 if re.search(rf"(\bsed +-i(?!.{{1,6}}\\r)|>)[^&;]*{re.escape(name)}", run.text):
                     self._differ(f"its Dockerfile changes {name}", "the lab does not", "build")

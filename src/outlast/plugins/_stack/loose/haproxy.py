@@ -88,6 +88,6 @@ def place_parts(site: LooseSite) -> None:
             site.note(
                 parts[0], "no unit says how HAProxy loads this file", "the lab loads it after the main one"
             )
-        for directory in directories[:1]:
+        if directories:
             for part in parts:
-                site.put(host, f"{directory}/{part.path.name}", part)
+                site.put(host, f"{directories[0]}/{part.path.name}", part)

@@ -58,17 +58,18 @@ def place_patroni(site: LooseSite) -> None:
                 decisive=True,
             )
     place_store(site, nodes)
-    for live in site.of("patronictl")[:1]:
-        site.stack.live_settings = live.file
-        site.placed.add(live.file.origin)
+    if live := site.of("patronictl"):
+        site.stack.live_settings = live[0].file
+        site.placed.add(live[0].file.origin)
     dynamic = _dynamic(site, files)
     for host, file in nodes:
         section = file.patroni.postgresql(dynamic)
         unit = _run_patroni(site, host, file)
         if file.variables and not file.variables.kind:
             own = load_unit(unit, host.files, host.text, host.name)
-            for path in own.all("EnvironmentFile")[:1] if own else ["/etc/patroni_env.conf"]:
-                site.put(host, path.lstrip("-"), file.variables)
+            variable_files = own.all("EnvironmentFile") if own else ["/etc/patroni_env.conf"]
+            if variable_files:
+                site.put(host, variable_files[0].lstrip("-"), file.variables)
         _supply_logins(site, host, file, unit)
         _place_server_files(site, host, file, section)
         if host.matching(f"{SEED_DIRECTORY}/*"):
@@ -76,10 +77,8 @@ def place_patroni(site: LooseSite) -> None:
             data = shlex.quote(section["data_dir"].text)
             host.supply(_INITDB, f'#!/bin/sh\nset -e\n{initdb} "$@"\ncp -R {SEED_DIRECTORY}/* {data}\n')
             extend_unit(host, unit, f"Environment=PATRONI_POSTGRESQL_BIN_INITDB={_INITDB}")
-    if (
-        len({tuple(host.text(path) for path in host.matching(f"{SEED_DIRECTORY}/*")) for host in site.nodes})
-        > 1
-    ):
+    seeds = {tuple(host.text(path) for path in host.matching(f"{SEED_DIRECTORY}/*")) for host in site.nodes}
+    if len(seeds) > 1:
         site.note(
             first,
             "the nodes' data directories hold different files",
@@ -115,8 +114,8 @@ def _with_variables(site: LooseSite) -> list[LooseFile]:
 
 
 def _dynamic(site: LooseSite, files: list[LooseFile]) -> PatroniDynamicConfig:
-    for live in site.of("patronictl")[:1]:
-        return PatroniDynamicConfig.of(live.yaml)
+    if live := site.of("patronictl"):
+        return PatroniDynamicConfig.of(live[0].yaml)
     return PatroniDynamicConfig(founding_seed([file.patroni for file in files]))
 
 

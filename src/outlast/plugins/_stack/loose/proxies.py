@@ -58,7 +58,8 @@ def place_proxies(site: LooseSite) -> None:
         site.nodes,
         lambda file: [name for name in [str(file.yaml.get("trigger-value"))] if site.find(name)],
     )
-    for file in site.of("vip-manager")[:1]:
+    if vip_files := site.of("vip-manager"):
+        file = vip_files[0]
         for host in [host for host in site.nodes if host not in _hosts_of(site, "vip-manager")]:
             text = file.file.text
             if "trigger-value" in file.yaml:
@@ -140,7 +141,9 @@ def _spread(
             site.run(hosts[0], program, file, path, unit)
         else:
             shared.append(file)
-    for host in likely if site.of(program) else ():
+    if not site.of(program):
+        return
+    for host in likely:
         if host in _hosts_of(site, program):
             continue
         if picked := site.pick(host, shared):

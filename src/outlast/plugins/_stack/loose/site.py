@@ -166,8 +166,8 @@ class LooseSite:
     def add_node(self, file: LooseFile, names: Sequence[str], label: str) -> StackHost:
         """Add the host of a node's own file. names: all that the file calls its host."""
         addresses = [name for name in names if ADDRESS.fullmatch(name)]
-        for name in names if addresses else ():
-            self.stated |= {} if name in addresses else {name: addresses[0]}
+        if addresses:
+            self.stated |= {name: addresses[0] for name in names if name not in addresses}
         if names and (other := self.find(names[0])) and other in self.nodes:
             raise file.refusal(
                 f"this node has the address of {other.name}; the lab needs one host for each node"

@@ -94,7 +94,9 @@ def _real_path(stack: Stack, host: StackHost, path: str) -> str:
     if path.startswith(f"{DATA_FILES}/"):
         return host_facts(host)["data"].rstrip("/") + path.removeprefix(DATA_FILES)
     observed = stack.observed.host(host.name) if stack.observed else None
-    unit_files = (file for unit in (observed.units if observed else ()) for file in unit.files)
+    if not observed:
+        return path
+    unit_files = (file for unit in observed.units for file in unit.files)
     return next((file for file in unit_files if f"/usr{file}" == path), path)  # the copy has no /lib
 
 

@@ -46,7 +46,9 @@ def owner_of(edit: FileEdit, *, by_directory: bool = True) -> HostService | None
         config = "" if service.program == "postgres" else service.config
         if path in (config, *unit_files, *variable_files):
             return service
-    for service in services if by_directory else ():
+    if not by_directory:
+        return None
+    for service in services:
         directory = PurePosixPath(service.config).parent
         is_own = service.program != "postgres" and str(directory) not in (".", "/", "/etc", "/etc/default")
         if is_own and PurePosixPath(path).is_relative_to(directory):

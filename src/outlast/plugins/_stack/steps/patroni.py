@@ -99,18 +99,18 @@ class PatroniRollout:
         if not (self._dynamic or self._edits or self._restarts_servers()):
             return []
         is_risky = sync_of(self._before) != sync_of(self._after) or any(map(self._restart_files, self._nodes))
+        title = "Check that Patroni runs."
+        health_checks = []
+        if is_risky:
+            title = "Check that Patroni runs, and that every standby streams from one primary."
+            health_checks = ["wait_for is_healthy"]
         return [
             *host_steps(
                 "Save the checks that the next steps use.",
                 {node.name: saved(FUNCTIONS_FILE, functions(node, self._nodes)) for node in self._nodes},
                 is_tested=True,
             ),
-            *self._steps(
-                "Check that Patroni runs"
-                + ", and that every standby streams from one primary" * is_risky
-                + ".",
-                lambda node: [f"systemctl is-active {node.unit}", *["wait_for is_healthy"] * is_risky],
-            ),
+            *self._steps(title, lambda node: [f"systemctl is-active {node.unit}", *health_checks]),
             *self._version_checks(),
             *watchdog.device_steps(self._watched),
         ]

@@ -115,9 +115,10 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
     for server in servers:
         name = server.host.name
         restart = [f"  systemctl restart {shlex.quote(server.unit.name)}", "  wait_for replicates"]
-        pause, resume = (
-            [f"  {repmgr[name]} service {verb}"] if name in repmgr else [] for verb in ("pause", "unpause")
-        )
+        pause, resume = [], []
+        if name in repmgr:
+            pause = [f"  {repmgr[name]} service pause"]
+            resume = [f"  {repmgr[name]} service unpause"]
         standbys[name] = [_LOAD, "is_true true", f"if is_standby && {is_pending}; then", *restart, "fi"]
         primary[name] = [
             _LOAD,
@@ -128,7 +129,7 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
             *resume,
             "fi",
         ]
-    warning = " Pgpool-II may take the restart for a failure." * bool(running(stack, "pgpool"))
+    warning = " Pgpool-II may take the restart for a failure." if running(stack, "pgpool") else ""
     return [
         *host_steps(f"Restart each standby in turn. This skips the primary.{warning}", standbys),
         *host_steps(

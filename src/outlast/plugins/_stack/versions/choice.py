@@ -102,10 +102,13 @@ class LabPrograms:
         for name in self.spec.bin.keys() - {"postgres"}:
             if not running(self.stack, name):
                 raise UnavailableError(f"bin.{name} would have no effect, because no host runs {name}")
-        for patroni in running(self.stack, "patroni") if self._needs_raft else ():
-            if not self._patroni(patroni.host).has_raft:
+        if self._needs_raft:
+            for patroni in running(self.stack, "patroni"):
+                if self._patroni(patroni.host).has_raft:
+                    continue
                 hint = _fetch_hint(_wanted_patroni(patroni.host))
-                hint = "install it for the build that --bin names" if "patroni" in self.spec.bin else hint
+                if "patroni" in self.spec.bin:
+                    hint = "install it for the build that --bin names"
                 raise UnavailableError(f"Patroni's raft section requires the module pysyncobj; {hint}")
         return {
             host.name: programs.HostPrograms(self.postgres, self._patroni(host), self._etcd(host))

@@ -80,8 +80,10 @@ class Passwords:
     def replaced(self, path: str, text: str) -> str:
         """Return a file's text with the new secrets."""
         places = self._places.get((path, text))
+        if places is None:
+            places = find_secrets(SourceFile(path, text))
         parts, position = [], 0
-        for place in find_secrets(SourceFile(path, text)) if places is None else places:
+        for place in places:
             parts += [self._without_known(text[position : place.start]), self._replacement(path, place)]
             position = place.end
         text = "".join([*parts, self._without_known(text[position:])])
