@@ -55,15 +55,15 @@ class LooseCluster:
         by_file: dict[str, list[Mapping[str, FileSetting]]] = {}
         for member in self.members:
             by_file.setdefault(member.file.path, []).append(member.variables)
-        return {
-            path: [
+        shared = {}
+        for path, (first, *others) in by_file.items():
+            shared[path] = [
                 variable
                 for name, variable in first.items()
                 if name not in self.scripted_variables
                 and all(name in other and other[name].value == variable.value for other in others)
             ]
-            for path, (first, *others) in by_file.items()
-        }
+        return shared
 
     def certain_files(self) -> set[str]:
         """Return the real paths of the files that certainly run together, and that no script is known to change."""

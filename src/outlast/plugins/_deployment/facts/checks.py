@@ -135,10 +135,12 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
                 "rewind-refused" if login.purpose == "rewind" else "login-refused", host.name, words
             )
     quorum = host.quorum
-    if quorum and quorum.reachable < quorum.members and quorum.reachable - 1 <= quorum.members // 2:
+    if not quorum:
+        return
+    if quorum.reachable < quorum.members and quorum.reachable - 1 <= quorum.members // 2:
         counts = {"reachable": quorum.reachable, "members": quorum.members}
         yield FactProblem("dcs-members-down", host.name, counts)
-    for alarm in quorum.alarms if quorum else ():
+    for alarm in quorum.alarms:
         yield FactProblem("dcs-alarm", host.name, {"alarm": alarm})
 
 
@@ -230,10 +232,12 @@ def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
         yield FactProblem(
             "rewind-needs-full-pages" if uses_rewind else "running-without-full-pages", host.name
         )
-    for setting in server.role_settings if host.is_primary else ():
-        if setting.name == "synchronous_commit" and weakens_commits(
-            setting.value, is_synchronous=is_synchronous
-        ):
+    if not host.is_primary:
+        return
+    for setting in server.role_settings:
+        if setting.name != "synchronous_commit":
+            continue
+        if weakens_commits(setting.value, is_synchronous=is_synchronous):
             yield FactProblem("role-not-durable", host.name, _described(setting))
 
 

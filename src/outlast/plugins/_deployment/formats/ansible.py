@@ -130,12 +130,15 @@ class Inventory:
 
     def _read_group(self, name: str, node: Variable) -> None:
         group, parts = self.groups.setdefault(name, Group()), node.mapping()
-        for host, own in parts["hosts"].mapping().items() if "hosts" in parts else ():
-            self._add_host(name, host, own.at, own.mapping())
-        group.variables |= parts["vars"].mapping() if "vars" in parts else {}
-        for child, below in parts["children"].mapping().items() if "children" in parts else ():
-            group.children.append(child)
-            self._read_group(child, below)
+        if "hosts" in parts:
+            for host, own in parts["hosts"].mapping().items():
+                self._add_host(name, host, own.at, own.mapping())
+        if "vars" in parts:
+            group.variables |= parts["vars"].mapping()
+        if "children" in parts:
+            for child, below in parts["children"].mapping().items():
+                group.children.append(child)
+                self._read_group(child, below)
 
     def _read_ini(self, source: Source) -> None:
         name, kind = "ungrouped", None

@@ -227,7 +227,8 @@ class _DocumentBuilder:
                 raise self._error("invalid YAML: a key is not text, as in an unrendered template", item.line)
             value = self.build(next(self._events), depth + 1)
             if item.value == "<<":
-                for merged in value.entries.values() if isinstance(value.value, list) else [value]:
+                parents = value.entries.values() if isinstance(value.value, list) else [value]
+                for merged in parents:
                     entries = {**merged.entries, **entries}
             else:
                 key = item.value if isinstance(item.value, str) else json.dumps(item.value)

@@ -106,11 +106,11 @@ def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetti
     for section, value in waiting:  # grows while it is walked
         if not isinstance(value, dict | list):
             continue
-        for key, inner in value.items() if isinstance(value, dict) else enumerate(value):
+        children = value.items() if isinstance(value, dict) else enumerate(value)
+        for key, inner in children:
             name = _name(section, str(key))
-            settings.entries[name] = replace(
-                origins[name] if name in origins else settings[name], value=inner
-            )
+            origin = origins[name] if name in origins else settings[name]
+            settings.entries[name] = replace(origin, value=inner)
             waiting.append((name, inner))
     return settings
 

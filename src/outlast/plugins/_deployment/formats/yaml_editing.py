@@ -138,12 +138,17 @@ def _node(event: Event, events: Iterator[Event], anchors: dict[str, _Node]) -> _
 
 def _inherited(mapping: _Node, key: str | int) -> Iterator[_Node]:
     """Yield the mappings that give a key through ``<<``."""
-    if "<<" in mapping.entries:
-        named = mapping.entries["<<"][1]
-        is_list = named.is_collection and not isinstance(named.event, MappingStartEvent)
-        for item in [value for _, value in named.entries.values()] if is_list else [named]:
-            parent = item.target or item
-            yield from [parent] if key in parent.entries else _inherited(parent, key)
+    if "<<" not in mapping.entries:
+        return
+    named = mapping.entries["<<"][1]
+    is_list = named.is_collection and not isinstance(named.event, MappingStartEvent)
+    items = [value for _, value in named.entries.values()] if is_list else [named]
+    for item in items:
+        parent = item.target or item
+        if key in parent.entries:
+            yield parent
+        else:
+            yield from _inherited(parent, key)
 
 
 def _set(text: str, root: _Node, path: Path, value: JsonValue, *, shared: bool) -> str:

@@ -70,14 +70,13 @@ class ClusterEndpoints:
             for server in backend.servers
         ):
             return True
-        return any(
-            self.has_exactly(backend, server)
-            and rival.has_host(server)
-            and not rival.has_exactly(backend, server)
-            for backend in filter(self.is_database, sections)
-            for server in backend.servers
-            for rival in self.rivals
-        )
+        for backend in filter(self.is_database, sections):
+            for server in backend.servers:
+                for rival in self.rivals:
+                    is_on_shared_host = self.has_exactly(backend, server) and rival.has_host(server)
+                    if is_on_shared_host and not rival.has_exactly(backend, server):
+                        return True
+        return False
 
     def has_host(self, server: Server) -> bool:
         """Return whether a server is certainly on the host of a node."""

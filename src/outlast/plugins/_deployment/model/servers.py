@@ -128,7 +128,10 @@ def parameter_values(parameters: FileSettings) -> dict[str, str]:
     values = {}
     for name, default in _SWITCHES.items():
         is_on = as_boolean(parameters[name].text)
-        values[name] = default if is_on is None else "on" if is_on else "off"
+        if is_on is None:
+            values[name] = default
+        else:
+            values[name] = "on" if is_on else "off"
     if parameters["synchronous_commit"].word in _COMMIT_LEVELS:
         values["synchronous_commit"] = parameters["synchronous_commit"].word
     for name, (default, unit) in _AMOUNTS.items():

@@ -155,9 +155,8 @@ def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -
         )
         for resource in resources
     ]
-    values = [
-        own for own in values if not (own.is_fragment and own.resource.get("status"))
-    ]  # a test's assertion
+    # A fragment that has a status is a test's assertion.
+    values = [own for own in values if not (own.is_fragment and own.resource.get("status"))]
     whole = {own.resource.kind for own in values if not own.is_fragment}
     return [own for own in values if not (graph.is_patch(own.resource.file) and own.resource.kind in whole)]
 

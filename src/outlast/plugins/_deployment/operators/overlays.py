@@ -98,13 +98,12 @@ class OverlayGraph:
         above = self._above(resource.file)
         components = [part for part in self._overlays if part.is_component and self._is_used_by(part, above)]
         unbounded = [overlay for overlay in self._overlays if overlay.contents is None]
-        return [
-            ResourceChange(path, self._cause(overlay, above))
-            for overlay in dict.fromkeys([*above, *components, *unbounded])
-            for patch in overlay.patches
-            if patch.selects(resource)
-            for path in patch.paths
-        ]
+        changes: list[ResourceChange] = []
+        for overlay in dict.fromkeys([*above, *components, *unbounded]):
+            for patch in overlay.patches:
+                if patch.selects(resource):
+                    changes += [ResourceChange(path, self._cause(overlay, above)) for path in patch.paths]
+        return changes
 
     def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
         """A component that nothing here uses is meant for resources that are not known."""

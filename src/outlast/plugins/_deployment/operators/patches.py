@@ -147,9 +147,12 @@ def _merged_paths(patch: Any, path: KeyPath = ()) -> Iterator[KeyPath]:
 def _replacements(documents: list[Any] | None) -> Iterator[OverlayPatch]:
     if documents is None:
         yield OverlayPatch({}, EVERYTHING)
-    for document in documents or ():
+        return
+    for document in documents:
         for replacement in listed(document) or [document]:
-            for target in listed(replacement.get("targets")) if isinstance(replacement, dict) else ():
+            if not isinstance(replacement, dict):
+                continue
+            for target in listed(replacement.get("targets")):
                 if isinstance(target, dict) and isinstance(target.get("select"), dict):
                     fields = listed(target.get("fieldPaths")) or ["metadata.name"]
                     yield OverlayPatch(target["select"], tuple(_field_path(str(field)) for field in fields))
@@ -162,7 +165,10 @@ def _field_path(field: str) -> KeyPath:
 
 def _transformers(documents: list[Any] | None, read: TextReader) -> Iterator[OverlayPatch]:
     """Of the built-in transformers, only those for labels and images are known to be harmless."""
-    for document in [None] if documents is None else filter(None, documents):
+    if documents is None:
+        yield OverlayPatch({}, EVERYTHING)
+        return
+    for document in filter(None, documents):
         kind = str(document.get("kind")) if isinstance(document, dict) else ""
         if kind in ("PatchTransformer", "PatchJson6902Transformer") and document and "jsonOp" not in document:
             yield from _patch(document, read)

@@ -114,7 +114,9 @@ class ResourceValues:
     def known_below(self, *path: str | int) -> Iterator[FileSetting]:
         """Yield the settings of a section that are stated and known."""
         section = self.resource.get(*path)
-        for key in section if isinstance(section, dict) else ():
+        if not isinstance(section, dict):
+            return
+        for key in section:
             try:
                 yield self.at(*path, key)
             except UnknownValueError:
