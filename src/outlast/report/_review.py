@@ -74,9 +74,10 @@ def print_review(console: Console, review: FileReviews) -> None:
         for cluster in review.clusters:
             own = [item for item in review.items if item.cluster == cluster.name]
             out.heading(f"Cluster {cluster.name}: {counted(own) or 'nothing found'}")
-            out.prose(
-                ", ".join(cluster.files[:_FILES_SHOWN]) + ", …" * (len(cluster.files) > _FILES_SHOWN), "dim"
-            )
+            files = ", ".join(cluster.files[:_FILES_SHOWN])
+            if len(cluster.files) > _FILES_SHOWN:
+                files += ", …"
+            out.prose(files, "dim")
             add_review(out, own, heading="")
         add_review(out, [item for item in review.items if not item.cluster], heading="In no cluster")
     out.print()

@@ -136,12 +136,14 @@ def check_suspended(cluster: OperatedCluster) -> Iterator[Problem]:
 @ManifestCheck
 def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
     """This is left over from a move to the plugin."""
+    if not isinstance(cluster, CloudNativeCluster):
+        return
     sections = {
         "": OBJECT_STORE,
         OBJECT_STORE[-1]: OBJECT_STORE,
         "volumeSnapshot": ("spec", "backup", "volumeSnapshot"),
     }
-    for backup in cluster.scheduled_backups if isinstance(cluster, CloudNativeCluster) else ():
+    for backup in cluster.scheduled_backups:
         method = backup.at("spec", "method")
         section = sections.get(method.text)
         if (
@@ -169,7 +171,9 @@ def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
 @ManifestCheck
 def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
     """The day of the week is the field that may be left out."""
-    for backup in cluster.scheduled_backups if isinstance(cluster, CloudNativeCluster) else ():
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    for backup in cluster.scheduled_backups:
         schedule = backup.at("spec", "schedule")
         fields = schedule.text.split()
         if len(fields) == 5 and not schedule_error(schedule.text):
@@ -180,7 +184,9 @@ def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
 @ManifestCheck
 def check_schedule_syntax(cluster: OperatedCluster) -> Iterator[Problem]:
     """A crontab's Sunday is read as month 0."""
-    for backup in cluster.scheduled_backups if isinstance(cluster, CloudNativeCluster) else ():
+    if not isinstance(cluster, CloudNativeCluster):
+        return
+    for backup in cluster.scheduled_backups:
         schedule = backup.at("spec", "schedule")
         if schedule and (error := schedule_error(schedule.text)):
             words = {"reason": f"but {error}", "remedy": _remedy_for(schedule.text.split())}

@@ -174,7 +174,9 @@ def check_wal_size(cluster: OperatedCluster) -> Iterator[Problem]:
     if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has("spec", "walStorage"):
         return
     for at in map(cluster.parameter, ("min_wal_size", "max_wal_size")):
-        for volume in cluster.wal_volumes() if at else ():
+        if not at:
+            continue
+        for volume in cluster.wal_volumes():
             if _bytes_of(at.text) >= volume.value:
                 yield _rejected(at, f"but the WAL volume has only {volume.at.text}", "Enlarge the volume")
 

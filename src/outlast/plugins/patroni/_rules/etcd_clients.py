@@ -20,8 +20,8 @@ def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpo
     machine = deployment.addresses.machine
     on_host: dict[str, list[EtcdMember]] = {}
     for member in deployment.stores.etcd_members:
-        for url in [*member.urls("initial-advertise-peer-urls"), *member.own_peer_urls][:1]:
-            on_host.setdefault(machine(url), []).append(member)
+        if peer_urls := [*member.urls("initial-advertise-peer-urls"), *member.own_peer_urls]:
+            on_host.setdefault(machine(peer_urls[0]), []).append(member)
     for node in deployment.patroni.nodes:
         for endpoint in stated_endpoints(node):
             host = machine(endpoint.host)

@@ -33,13 +33,13 @@ def _haproxy_routes(haproxy: HaproxyConfig, address: str) -> Iterator[EntryRoute
     """A port that has backends of both kinds chooses between them by some condition, and is left out."""
     if haproxy.alternatives or not haproxy.has_all_files:
         return
-    routes = [
-        EntryRoute(haproxy.service.host.name, bound.port, "", leads_to, setting_at(bound.line.at))
-        for leads_to, backends in ((_PRIMARY, haproxy.write_backends), (_STANDBY, haproxy.read_backends))
-        for backend in backends
-        for bound in backend.ports
-        if bound.host in ("", address)
-    ]
+    host = haproxy.service.host.name
+    routes = []
+    for leads_to, backends in ((_PRIMARY, haproxy.write_backends), (_STANDBY, haproxy.read_backends)):
+        for backend in backends:
+            for bound in backend.ports:
+                if bound.host in ("", address):
+                    routes.append(EntryRoute(host, bound.port, "", leads_to, setting_at(bound.line.at)))
     for route in routes:
         if all(other.leads_to == route.leads_to for other in routes if other.port == route.port):
             yield route

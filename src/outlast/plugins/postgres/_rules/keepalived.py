@@ -43,7 +43,8 @@ def check_braces(deployment: Deployment) -> Iterator[Problem]:
     for keepalived in deployment.keepalived:
         root = keepalived.file.root
         for outer in root.block:
-            for inner in [*outer.all("vrrp_instance"), *outer.all("vrrp_script")][:1]:
+            if nested := [*outer.all("vrrp_instance"), *outer.all("vrrp_script")]:
+                inner = nested[0]
                 at = FileSetting("keepalived", outer.file, outer.line, (outer.keyword,))
                 is_certain = root.is_complete and outer.is_complete
                 yield Problem(at, {"inner": inner.keyword, "line": inner.line}, is_certain=is_certain)

@@ -47,9 +47,10 @@ _LONGEST_WAIT_S: Final = 60
 )
 def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
     """A proxy's host is a single point of failure."""
-    if len(deployment.haproxy) == 1:
-        for source in deployment.haproxy[0].sources[:1]:
-            yield Problem(FileSetting("haproxy", source.file, 1))
+    if len(deployment.haproxy) != 1:
+        return
+    if sources := deployment.haproxy[0].sources:
+        yield Problem(FileSetting("haproxy", sources[0].file, 1))
 
 
 @ReviewRule(
