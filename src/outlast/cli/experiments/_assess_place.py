@@ -92,7 +92,12 @@ async def assess_at_place(
 
 def _check_options(sources: tuple[str, ...], options: AssessOptions) -> None:
     context = click.get_current_context()
-    mode = "--in-place" if options.in_place else "--compose" if options.compose else "--kubernetes"
+    if options.in_place:
+        mode = "--in-place"
+    elif options.compose:
+        mode = "--compose"
+    else:
+        mode = "--kubernetes"
     for option in context.command.params:
         is_given = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         is_known = option.name in (*_ANYWHERE, *_OWN_OPTIONS[mode])

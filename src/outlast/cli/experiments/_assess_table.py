@@ -66,6 +66,12 @@ class AssessProgress:
                 await stop_polling(task)
 
 
+def _time_left(row: TrialStatus) -> str:
+    if row.left_s is None:
+        return ""
+    return f"{row.left_s:.0f} s" if row.left_s >= 1 else "late"
+
+
 def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
     """Render the table, and omit rows as needed to fit a terminal of ``height`` lines."""
     kept = sorted(rows, key=lambda row: list(_STYLES).index(row.state))[: max(1, height - 4)]
@@ -77,8 +83,8 @@ def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
         pad_edge=False,
         expand=True,
     )
-    for row in (row for row in rows if row in kept):
-        left = "" if row.left_s is None else f"{row.left_s:.0f} s" if row.left_s >= 1 else "late"
-        table.add_row(row.text, left, literal_text(row.label), style=_STYLES[row.state])
-    hidden = [f"and {len(rows) - len(kept)} more"] * (len(rows) > len(kept))
+    for row in rows:
+        if row in kept:
+            table.add_row(row.text, _time_left(row), literal_text(row.label), style=_STYLES[row.state])
+    hidden = [f"and {len(rows) - len(kept)} more"] if len(rows) > len(kept) else []
     return Group(literal_text(f"assess: {headline}"), table, *hidden)

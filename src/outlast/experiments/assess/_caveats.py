@@ -14,14 +14,15 @@ from outlast.history._lab_differences import FAILING_ARCHIVER
 def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield the warnings that follow from the runs."""
     runs = [run for case in cases for run in case.first.outcomes]
-    for run in [run for run in runs if run.is_cluster_error][:1]:
+    if cluster_errors := [run.error for run in runs if run.is_cluster_error]:
         what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
-        yield f"{what}. {' '.join(run.error.split())}"
-    yield from [run.error for run in runs if run.is_program_error][:1]
-    for run in [run for run in runs if run.archiver_error][:1]:
-        yield f"{FAILING_ARCHIVER}: {run.archiver_error}"
+        yield f"{what}. {' '.join(cluster_errors[0].split())}"
+    if program_errors := [run.error for run in runs if run.is_program_error]:
+        yield program_errors[0]
+    if archiver_errors := [run.archiver_error for run in runs if run.archiver_error]:
+        yield f"{FAILING_ARCHIVER}: {archiver_errors[0]}"
     already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}
-    if any(run.archiver_error for run in runs):
+    if archiver_errors:
         already_broken.pop(FeatureKind.ARCHIVING, None)
     yield from already_broken.values()
     if cases[0].experiment._program and cases[0].objectives.rto_s is None:

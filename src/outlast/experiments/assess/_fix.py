@@ -46,10 +46,12 @@ class FixRound:
             return lead._remedied(experiment, {**settings, **more})
 
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
-        for spec in [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)][:1]:
-            for failure in (
-                failure for failure in failures_of(spec, place) if failure.drill.name not in trials
-            ):
+        specs = [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)]
+        if specs:
+            spec = specs[0]
+            for failure in failures_of(spec, place):
+                if failure.drill.name in trials:
+                    continue
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue
                 try:
@@ -186,9 +188,8 @@ def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
 
 def _extended(change: Remedy, part: Remedy) -> Remedy:
     """Return both. The first one's cost is dropped if none of its settings remains."""
-    costs = [change.cost] * (not change.settings.keys() <= part.settings.keys() or not part.cost) + [
-        part.cost
-    ]
+    is_superseded = change.settings.keys() <= part.settings.keys()
+    costs = [part.cost] if is_superseded and part.cost else [change.cost, part.cost]
     sentences = (
         sentence.removesuffix(".") + "." for cost in costs for sentence in cost.split(". ") if sentence
     )

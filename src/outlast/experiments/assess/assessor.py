@@ -66,6 +66,7 @@ from outlast.history.assessment import (
 )
 from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
+from outlast.history.wording import plural
 from outlast.report._versions import merged_versions, unobserved_in
 from outlast.run._shared_lab import needs_first_primary
 from outlast.systems._program_failures import AssessedProgram
@@ -227,7 +228,12 @@ class Assessor:
         try:
             await self._checkpoint()
             await (self._run_trials(labs) if labs else self._run_in_turn())
-            ended = "complete" if self._is_complete else "stopped" if self._stopped else "budget"
+            if self._is_complete:
+                ended = "complete"
+            elif self._stopped:
+                ended = "stopped"
+            else:
+                ended = "budget"
             if self._simulates and self._is_complete and labs and simulations:
                 await self._simulate(simulations)
                 if any(case.suspicion for case in self._cases):
@@ -639,12 +645,13 @@ class Assessor:
         if remedy is None or not remedy.verified:
             return remedy
         review = self._review_of(fixed[0].experiment.spec)
-        for error in (
-            item for item in (self._review if review is None else review) if item.severity == "error"
-        ):
-            left = f"{remedy.result}, but an error remains in {error.file}: {error.summary.rstrip('.')}"
-            return replace(remedy, verified=False, result=f"{left}. {error.correction}")
-        return remedy
+        if review is None:
+            review = self._review
+        error = next((item for item in review if item.severity == "error"), None)
+        if error is None:
+            return remedy
+        left = f"{remedy.result}, but an error remains in {error.file}: {error.summary.rstrip('.')}"
+        return replace(remedy, verified=False, result=f"{left}. {error.correction}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -697,7 +704,7 @@ def _described(spec: ClusterSpec) -> str:
     programs = ", ".join(f"{name} {version}" for name, version in versions.items())
     parts = [
         f"{spec.system} ({programs})" if programs else spec.system,
-        f"{len(spec.nodes)} node{'s' * (len(spec.nodes) != 1)}",
+        plural(len(spec.nodes), "node"),
         f"sync={spec.sync}",
         *(["watchdog"] if spec.watchdog else []),
     ]

@@ -152,12 +152,12 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
     if finding.case.suspicion is not None:
         return advice.without_remedy(finding) or "Fixes are tested only for the failures of the list."
     fix = finding.case._fix
-    is_in_fix = fix is not None and finding.kind in fix.parts
-    tried = [
-        f"With {settings_text(_public(remedy.settings))}: {attempt.result}."
-        for remedy in ([fix.change] if fix and is_in_fix else finding.candidates())
-        if (attempt := finding.attempt(remedy.settings)).proof is Proof.FAILED
-    ]
+    remedies = [fix.change] if fix and finding.kind in fix.parts else finding.candidates()
+    tried = []
+    for remedy in remedies:
+        attempt = finding.attempt(remedy.settings)
+        if attempt.proof is Proof.FAILED:
+            tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
     return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or NO_KNOWN_SETTING
 
 
@@ -244,8 +244,11 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         note = "the outage lasted at least until Outlast healed the fault"
     else:
         note = experiment.failure.needs_manual_recovery
-    meets_rto = False if is_late else None if rto_s is None or outage_s is None or note else True
-    return replace(row, meets_rto=meets_rto, note=note)
+    if is_late:
+        return replace(row, meets_rto=False, note=note)
+    if rto_s is None or outage_s is None or note:
+        return replace(row, meets_rto=None, note=note)
+    return replace(row, meets_rto=True, note=note)
 
 
 def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:

@@ -37,13 +37,12 @@ def result_cell(after: TestedFailure | None) -> RecoveryCell:
     """Return the data loss and the downtime of a failure in one cell."""
     if after is None:
         return RecoveryCell("not run", None)
-    loss = (
-        "?"
-        if after.acked_lost is None
-        else f"{count(after.acked_lost, 'write')}"
-        if after.acked_lost
-        else "no loss"
-    )
+    if after.acked_lost is None:
+        loss = "?"
+    elif after.acked_lost:
+        loss = count(after.acked_lost, "write")
+    else:
+        loss = "no loss"
     text = other_problem(after) or f"{loss}, {judged_downtime(after)}"
     if after.fails_with:
         return RecoveryCell(text, False)

@@ -17,9 +17,11 @@ _INTRODUCED_COMMAND: Final = re.compile(r"((?:\(\w+\) )?[A-Z][^'\"]*?:|\(\w+\)) 
 
 def diff_lines(diff: str) -> list[tuple[DiffLineKind, str]]:
     """Return each line of one file's diff with its kind."""
+    if not diff:
+        return []
     lines: list[tuple[DiffLineKind, str]] = []
     in_header = True
-    for line in diff.removesuffix("\n").split("\n") if diff else ():
+    for line in diff.removesuffix("\n").split("\n"):
         in_header = in_header and line.startswith(("--- ", "+++ "))
         lines.append(("file" if in_header else _KINDS.get(line[:1], "context"), line.removesuffix("\r")))
     return lines

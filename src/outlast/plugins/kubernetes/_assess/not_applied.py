@@ -58,7 +58,9 @@ def _required_labels(resource: ManifestResource) -> Iterator[tuple[str, list[Any
         if isinstance(wanted := resource.get("spec", key, "matchLabels"), Mapping):
             yield from ((str(name), [value]) for name, value in wanted.items())
         expressions = resource.get("spec", key, "matchExpressions")
-        for entry in expressions if isinstance(expressions, list) else ():
+        if not isinstance(expressions, list):
+            continue
+        for entry in expressions:
             if (
                 isinstance(entry, Mapping)
                 and entry.get("operator") == "In"

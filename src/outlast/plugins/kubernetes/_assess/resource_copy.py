@@ -34,13 +34,20 @@ class ResourceCopy:
         value: Any = self.data
         for key in path:
             is_index = isinstance(value, list) and isinstance(key, int) and key < len(value)
-            value = value[key] if is_index else value.get(key) if isinstance(value, dict) else None
+            if is_index:
+                value = value[key]
+            elif isinstance(value, dict):
+                value = value.get(key)
+            else:
+                return None
         return value
 
     def entries(self, *path: str | int) -> list[Path]:
         """Return the paths of a list's items or a mapping's keys, the last first, so that each can be removed."""
         value = self.get(*path)
-        keys = range(len(value)) if isinstance(value, list) else value if isinstance(value, dict) else ()
+        if not isinstance(value, list | dict):
+            return []
+        keys = range(len(value)) if isinstance(value, list) else value
         return [(*path, key) for key in reversed(keys)]
 
     def note(self, path: Path, instead: str, *, decisive: bool = False) -> None:
