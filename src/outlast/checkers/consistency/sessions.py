@@ -77,8 +77,10 @@ class SessionGuarantees:
 
 def _refuse_other_versions(ops: Ops, chosen: I64) -> None:
     """Raise HistoryError if a version is not an integer, because it then cannot be ordered."""
-    texts = ops.payload or ()
-    for index in chosen.tolist() if texts else ():
+    texts = ops.payload
+    if not texts:
+        return
+    for index in chosen.tolist():
         text = texts[index]
         if text is not None:
             raise HistoryError(

@@ -60,8 +60,9 @@ def found_in(values: I64, wanted: I64) -> Mask:
 
 def missing_writes(history: History) -> Iterator[tuple[str, Mask]]:
     """Yield each workload in the final read, with the mask of its writes that are absent, whatever their outcome."""
-    final = history.final
-    for workload in final.values if final is not None else ():
+    if history.final is None:
+        return
+    for workload in history.final.values:
         values = final_values(history, workload)
         if values is not None and workload in history.ops.f_names:
             yield workload, writes_of(history, workload) & ~found_in(values, history.ops.value)

@@ -93,9 +93,9 @@ class _Key:
             raise _AmbiguousError
         found = list(self._puts.get(text, ()))
         for length in self._lengths:
-            for place, begin, end, until in (
-                self._appends.get(text[-length:], ()) if length <= len(text) else ()
-            ):
+            if length > len(text):
+                continue
+            for place, begin, end, until in self._appends.get(text[-length:], ()):
                 for way in self.ways(text[:-length], depth + 1):
                     if way.since < end and begin < way.until:
                         found.append(_Way(place, way, max(way.since, begin), until))

@@ -286,7 +286,12 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
 def _owner(ops: Ops, index: int) -> Hashable:
     """Return the caller: the operation's value or the client that it names, or else the process."""
     text, number = None if ops.payload is None else ops.payload[index], int(ops.value[index])
-    value = json.loads(text) if text is not None else None if number == NONE else number
+    if text is not None:
+        value = json.loads(text)
+    elif number != NONE:
+        value = number
+    else:
+        value = None
     if isinstance(value, dict):
         value = value.get("client")
     return ops.process_name(index) if value is None else freeze(value)

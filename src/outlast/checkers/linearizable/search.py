@@ -336,7 +336,9 @@ class Search:
         if len(alike) < len(choices):
             choices = [op for op in choices if alike[calls[op]] == op]
         wanted = targets[urgent] if urgent >= 0 else -1
-        for place in range(len(choices) - 2, -1, -1) if wanted >= 0 else ():
+        if wanted < 0:
+            return choices
+        for place in range(len(choices) - 2, -1, -1):
             if targets[calls[choices[place]]] == wanted:
                 choices.append(choices.pop(place))
                 break

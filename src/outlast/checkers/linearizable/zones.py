@@ -52,11 +52,12 @@ def zones(model: Model, ops: Ops) -> Decision:
     decided, violation = judge_zones(all_ops, reads, initial)
     tests = {"the zone test for unique writes"} if violation or decided.any() else set()
     starts = np.searchsorted(all_ops.key, np.arange(len(decided) + 1))
-    for key in () if violation else np.flatnonzero(~decided & (np.diff(starts) >= SWEPT_OPS)).tolist():
-        own = slice(starts[key], starts[key + 1])
-        if not cas[own].any() and sweep(all_ops.only(own), ~reads[own], initial):
-            decided[key] = True
-            tests.add("a sweep that found a valid order")
+    if not violation:
+        for key in np.flatnonzero(~decided & (np.diff(starts) >= SWEPT_OPS)).tolist():
+            own = slice(starts[key], starts[key + 1])
+            if not cas[own].any() and sweep(all_ops.only(own), ~reads[own], initial):
+                decided[key] = True
+                tests.add("a sweep that found a valid order")
     mask = np.zeros(len(ops), dtype=np.bool_)
     mask[all_ops.op[decided[all_ops.key]]] = True
     return Decision(" and ".join(sorted(tests)), mask, violation)

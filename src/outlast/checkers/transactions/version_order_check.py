@@ -233,9 +233,10 @@ def _components(history: OpenOrder, *, sessions: bool) -> tuple[list[_Component]
     for key, writers in history.writers.items():
         for txn in writers:
             keys[txn].add(key)
-    for txn in happened if sessions else ():
-        if history.txns.process[txn] >= 0:
-            keys[txn].add(-2 - int(history.txns.process[txn]))
+    if sessions:
+        for txn in happened:
+            if history.txns.process[txn] >= 0:
+                keys[txn].add(-2 - int(history.txns.process[txn]))
     for txn in happened:
         first, *others = keys[txn] or {-1}
         for other in others:
