@@ -233,13 +233,12 @@ def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
     if (local := check.anomalies.get("local_lost")) and detail != check.summary:
         detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
     is_certain = check.verdict in _DECIDED and not (run.program and run.program.unchecked)
-    value = (
-        plural(lost, "transaction" if run.program else "write")
-        if lost
-        else "none"
-        if is_certain
-        else "none found"
-    )
+    if lost:
+        value = plural(lost, "transaction" if run.program else "write")
+    elif is_certain:
+        value = "none"
+    else:
+        value = "none found"
     detail = detail.removeprefix(f"{value} lost ")
     stated = f"at most {plural(limit, 'write')}" if limit else ""
     return Statement(label, value, detail, stated, check.verdict)

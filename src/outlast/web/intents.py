@@ -95,14 +95,16 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
     except OutlastError as error:
         chosen = f"{on} ({error.message})"
     shown = ", ".join(f"{key}={value}" for key, value in given.items() if value not in (None, ""))
+    if lookup.is_attached(lab):
+        healing = "The fault is healed after 30 seconds."
+    elif kind.lasts:
+        healing = "The fault stays active until you heal it."
+    else:
+        healing = "This is a one-time fault. Heal it to repair any remaining effects."
     says = (
         f"{name}: {kind.about}",
         f"Target: {chosen}" + (f". Parameters: {shown}." if shown else "."),
-        "The fault is healed after 30 seconds."
-        if lookup.is_attached(lab)
-        else "The fault stays active until you heal it."
-        if kind.lasts
-        else "This is a one-time fault. Heal it to repair any remaining effects.",
+        healing,
     )
     sets = tuple(f"--set={key}={_word(value)}" for key, value in params.items())
     return Intent(

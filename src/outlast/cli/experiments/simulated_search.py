@@ -74,7 +74,9 @@ async def search_simulation(options: SearchOptions, runs: int | None) -> int:
         _print_search(document, found.suspects)
     if document["interrupted"]:
         return INTERRUPTED
-    return OUR_FAULT if document["errors"] else SUSPECTED if found.suspects else 0
+    if document["errors"]:
+        return OUR_FAULT
+    return SUSPECTED if found.suspects else 0
 
 
 def replay(options: SearchOptions, what: str) -> int:

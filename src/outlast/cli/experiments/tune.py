@@ -220,7 +220,9 @@ def _print(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, flo
             f"{tolerance.runs} runs",
             *(f"misses the {name} objective" for name in tolerance.shortfalls(rto_s, wanted)),
         ]
-        say(f"{' '.join(tolerance.timing)} ({', '.join(notes + ['Pareto-optimal'] * (tolerance in front))})")
+        if tolerance in front:
+            notes.append("Pareto-optimal")
+        say(f"{' '.join(tolerance.timing)} ({', '.join(notes)})")
         outage = "writes did not resume" if tolerance.outage_s is None else f"{tolerance.outage_s:.1f} s"
         say(_bar("downtime", tolerance.outage_s or 0.0, longest_s) + outage)
         for name, limit in tolerance.forgives.items():

@@ -42,7 +42,8 @@ async def logs(lab: str | None, node: str | None, lines: int, follow: bool, as_j
         raise ConfigError("--follow cannot be combined with --json")
     cluster = lookup.attach(lab)
     names = [member.name for member in cluster.spec.members()]
-    names += [CLIENT_HOST] * (CLIENT_HOST in cluster.lab.hosts and node is not None)
+    if CLIENT_HOST in cluster.lab.hosts and node is not None:
+        names.append(CLIENT_HOST)
     if node is not None and node not in names:
         raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")
     chosen = [node] if node else names

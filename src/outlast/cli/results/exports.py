@@ -112,9 +112,10 @@ def export_config(
 
     spec = _cluster_of(source, lab, sets)
     files, omitted = config_files(spec), config_omissions(spec)
-    for name, text in files.items() if folder is not None else ():
-        write_file(str(Path(str(folder)) / name), text)
-        ERR.print(literal_text(f"written: {Path(str(folder)) / name}"))
+    if folder is not None:
+        for name, text in files.items():
+            write_file(str(Path(str(folder)) / name), text)
+            ERR.print(literal_text(f"written: {Path(str(folder)) / name}"))
     _report(omitted)
     if as_json:
         print_json(_result(spec, folder, dict(files), omitted))

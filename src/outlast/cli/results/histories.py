@@ -289,8 +289,9 @@ def _print_checks(
         say(f"  {result.label}  {result.name}: {result.summary}")
         for anomaly, meaning in result.explained.items():
             say(f"        {anomaly}: {meaning}")
-        for piece in result.evidence if result.name == DIFFERENCES_CHECK else ():
-            say(f"        {piece.message}")
+        if result.name == DIFFERENCES_CHECK:
+            for piece in result.evidence:
+                say(f"        {piece.message}")
         for line in result.cause_lines:
             say(f"        {line}")
     return EXIT_CODES[verdict]

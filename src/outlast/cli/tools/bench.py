@@ -123,7 +123,9 @@ def _document(case: Case) -> JSON:
 
 
 def _figure(value: float | None) -> str:
-    return "" if value is None else f"{value:,.4g}" if abs(value) < 1000 else f"{value:,.0f}"
+    if value is None:
+        return ""
+    return f"{value:,.4g}" if abs(value) < 1000 else f"{value:,.0f}"
 
 
 COMMANDS: Final = (bench,)

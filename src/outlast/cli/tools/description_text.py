@@ -159,9 +159,9 @@ def _rule(rule: Description) -> dict[str, Rows]:
         "source": "source",
     }
     rows = [(term, rule[key]) for term, key in keys.items()]
-    ignore = f"--ignore {rule['name']}" + f", or the comment '# outlast: ignore {rule['name']}'" * (
-        "bad" in rule
-    )
+    ignore = f"--ignore {rule['name']}"
+    if "bad" in rule:
+        ignore += f", or the comment '# outlast: ignore {rule['name']}'"
     return {
         rule["severity"].capitalize(): [
             *rows,

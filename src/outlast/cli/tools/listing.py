@@ -310,7 +310,9 @@ def _cell(item: Mapping[str, JSON], key: str) -> str:
         return f"{value} [{item['scope']} setting{default and f'; default: {default}'}]"
     if (key, value) == ("verdict", "runs"):
         return "running"
-    return "" if value is None else value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    if value is None:
+        return ""
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
 
 
 COMMANDS: Final = (ls,)

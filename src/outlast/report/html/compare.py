@@ -208,9 +208,9 @@ def _spread(name: str, runs: list[RunReport], kinds: list[str]) -> Spread | None
     top = max(*known.values(), ticks[-1]) or 1.0
 
     def words(value: float) -> str:
-        return (
-            f"{value:.1%}" if name == "availability" else rounded_seconds(value) if unit else f"{value:,.0f}"
-        )
+        if name == "availability":
+            return f"{value:.1%}"
+        return rounded_seconds(value) if unit else f"{value:,.0f}"
 
     rows = []
     for kind in dict.fromkeys(kinds):

@@ -60,7 +60,9 @@ def _probes(history: History) -> Mask:
     """
     ops = history.ops
     probes = np.zeros(len(ops), dtype=np.bool_)
-    for code in range(len(ops.f_names)) if ops.probes else ():
+    if not ops.probes:
+        return probes
+    for code in range(len(ops.f_names)):
         mine = ops.f == code
         probes |= mine & ~without_probes(ops, mine)
     return probes
