@@ -176,10 +176,14 @@ def _inline_copy(container: Container, others: Sequence[Container]) -> _Link | N
     Its own command must clone a server that is in its ``depends_on`` and that does not clone another itself.
     """
     waits_for = [other for other in others if other.name in as_mapping(container.service.get("depends_on"))]
-    for found in container.find_all(_COPY) if waits_for else ():
+    if not waits_for:
+        return None
+    for found in container.find_all(_COPY):
         hosts = " ".join(re.findall(r"(?:-h\s*|host[= ])\S+", found.match[0]))
         is_inline = found.at.file == container.at.file
-        for other in waits_for if is_inline and _PRIMARY_NAME.search(container.name) else ():
+        if not is_inline or not _PRIMARY_NAME.search(container.name):
+            continue
+        for other in waits_for:
             if other.is_named_in(hosts) and not other.find(_COPY):
                 return _Link(other, found.at)
     return None

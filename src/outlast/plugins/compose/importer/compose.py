@@ -241,7 +241,9 @@ def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, 
     """Warn about omitted containers that look like nodes, by their variables or by a name that differs in number."""
     stems = {re.sub(r"[\d_-]+", "", container.name) for container in cluster.nodes}
     warned = {warning.at for warning in draft.warnings}
-    for member in () if draft.options.cluster else members:
+    if draft.options.cluster:
+        return
+    for member in members:
         container = member.container
         is_left_out = (
             container not in cluster.nodes

@@ -29,7 +29,9 @@ class Replaced:
 
 def as_list(value: Any) -> list[Any]:
     """Return a list unchanged, an empty list for None, and a list of one item for any other value."""
-    return value if isinstance(value, list) else [] if value is None else [value]
+    if value is None:
+        return []
+    return value if isinstance(value, list) else [value]
 
 
 def as_mapping(value: Any) -> Tree:

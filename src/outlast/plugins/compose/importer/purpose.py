@@ -79,9 +79,10 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
         ):
             if runs(program).search(text) or re.search(rf"\.sh\s+({program})(\s|$)", text):
                 return OTHER if re.search(r"etcd\s+(gateway|grpc-proxy)", text) else kind
-    for kind in () if container.find(start) else ("pgpool", "haproxy", "pgbouncer", "etcd"):
-        if container.find(runs(_PROGRAMS[kind])) and not container.unseen_scripts and container.command:
-            return kind
+    if not container.find(start):
+        for kind in ("pgpool", "haproxy", "pgbouncer", "etcd"):
+            if container.find(runs(_PROGRAMS[kind])) and not container.unseen_scripts and container.command:
+                return kind
     is_managed = role is not None and role.strength >= MANAGED
     is_postgresql = _POSTGRESQL.search(container.labels) is not None
     has_identity = container.keeps_data or (role is not None and bool(role.name))

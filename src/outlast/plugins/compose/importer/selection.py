@@ -85,7 +85,9 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
     ]
     _find_unsupported(chosen, draft)
     for name, group in groups.items():
-        for member in group if group is not chosen else ():
+        if group is chosen:
+            continue
+        for member in group:
             draft.leave_out(
                 member.container.at,
                 f"this server belongs to {shown(name)}, not to this cluster",

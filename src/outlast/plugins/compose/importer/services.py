@@ -39,13 +39,12 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
             container.place("ports"), "HAProxy's port for writes is not published", "the lab's clients use it"
         )
     for published, target, entry in _ports(container):
-        purpose = (
-            (draft.binds or _HAPROXY_PORTS).get(target)
-            if kind == "haproxy"
-            else ""
-            if target in _SERVICE_PORTS
-            else None
-        )
+        if kind == "haproxy":
+            purpose = (draft.binds or _HAPROXY_PORTS).get(target)
+        elif target in _SERVICE_PORTS:
+            purpose = ""
+        else:
+            purpose = None
         _take_port(draft, None if purpose is None else name + purpose, published, entry, container)
 
 

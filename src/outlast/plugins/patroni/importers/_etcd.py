@@ -62,7 +62,9 @@ class EtcdImporter:
 def _text(value: object) -> str:
     if isinstance(value, dict):  # a section of TLS options, which the sample file has with empty values
         return "set" if any(value.values()) else ""
-    return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+    if value is None:
+        return ""
+    return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
@@ -107,7 +109,9 @@ def _check_identity(draft: Draft, options: Options) -> None:
         draft.differ(options["data-dir"][1], "a reboot may empty this data directory", lab)
     peers = list(words_of(values.get("initial-cluster", "")))
     listening = list(map(host_and_port, words_of(values.get("listen-peer-urls", "localhost:2380"))))
-    for url in words_of(values.get("initial-advertise-peer-urls", "")) if peers[1:] else ():
+    if len(peers) < 2:
+        return
+    for url in words_of(values.get("initial-advertise-peer-urls", "")):
         at, (host, port) = options["initial-advertise-peer-urls"][1], host_and_port(url)
         if "name" in values and f"{values['name']}={url}" not in peers:
             draft.differ(at, "initial-cluster lacks this member's name with this URL", lab)

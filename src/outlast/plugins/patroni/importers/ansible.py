@@ -139,7 +139,9 @@ def take_application(settings: Settings, databases: tuple[str, str], users: tupl
     draft = settings.draft
     for key, (variable, name_key) in (("database", databases), ("user", users)):
         entries = settings.get(variable)
-        for entry in entries.items() if entries and not is_jinja(entries.value) else ():
+        if not entries or is_jinja(entries.value):
+            continue
+        for entry in entries.items():
             name = str(settings.filled(entry.below(name_key)).value or "")
             is_usable = not why_no_user(draft, name) if key == "user" else _DATABASE.fullmatch(name)
             if is_usable and name != "postgres" and (key,) not in draft.settings:

@@ -146,8 +146,9 @@ class InventoryImporter:
         _pgbouncer(settings, At(source.file, None, ""))
         take_application(settings, ("postgresql_databases", "db"), ("postgresql_users", "name"))
         settings.leave_out_rest("used only by Autobase or Ansible")
-        for key, value in _DEFAULTS.items() if "patroni" in draft.claims else ():
-            draft.default(key, value, _DEFAULT)
+        if "patroni" in draft.claims:
+            for key, value in _DEFAULTS.items():
+                draft.default(key, value, _DEFAULT)
 
 
 def _is_group(value: JsonValue) -> bool:
@@ -309,15 +310,17 @@ def _patroni(settings: Settings, file: str) -> None:
     values = {path: variable for name, path in RENDERED.items() if (variable := settings.get(name))}
     for name, path in _PARAMETERS.items():
         parameters = settings.known(name)
-        for entry in parameters.items() if parameters else ():
+        if not parameters:
+            continue
+        for entry in parameters.items():
             if not isinstance(entry.value, dict) or "option" not in entry.value:
                 raise entry.at.error("must be {option: NAME, value: VALUE}")
             option = str(entry.value["option"])
             at = replace(entry.at, key=f"{name}.{option}")
             values[(*path, option)] = replace(settings.filled(entry.below("value")), at=at)
-    slots = settings.known("patroni_slots")
-    for slot in slots.items() if slots else ():
-        values[(*_DCS, "slots", str(slot.below("slot").value))] = slot
+    if slots := settings.known("patroni_slots"):
+        for slot in slots.items():
+            values[(*_DCS, "slots", str(slot.below("slot").value))] = slot
     if (*_DCS, "synchronous_mode") not in values:
         for key, default in (("synchronous_mode_strict", "off"), ("synchronous_node_count", "1")):
             if (stated := values.get((*_DCS, key))) and shown(switch(stated.value)) != default:
@@ -355,9 +358,9 @@ def _haproxy(settings: Settings) -> None:
     if _service(settings, "with_haproxy_load_balancing", "haproxy"):
         for key, value in _CHECK_DEFAULTS.items():
             draft.default(("haproxy", key), value, _DEFAULT)
-    timeouts = settings.known("haproxy_timeout")
-    for key, timeout in timeouts.mapping().items() if timeouts else ():
-        draft.take(timeout.at, ("haproxy", f"timeout_{key}"), settings.filled(timeout).value)
+    if timeouts := settings.known("haproxy_timeout"):
+        for key, timeout in timeouts.mapping().items():
+            draft.take(timeout.at, ("haproxy", f"timeout_{key}"), settings.filled(timeout).value)
     checks = settings.known("haproxy_default_server")
     for key, check in checks.mapping().items() if checks else ():
         if key in _CHECK:

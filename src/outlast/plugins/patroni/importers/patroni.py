@@ -411,9 +411,12 @@ def watchdog(walk: Walk) -> None:
         if _guards(mode) and (margin := parse_int(walk.get(*path))) not in (None, WATCHDOG_MARGIN_S):
             walk.draft.take(walk.at(*path), ("patroni", *path), margin)
     is_usual = re.fullmatch(r"/dev/watchdog\d*", str(walk.get_unseen("watchdog", "device")))
-    harmless = (
-        ".*" if not _guards(walk.get_unseen("watchdog", "mode") or "off") else "device" if is_usual else ""
-    )
+    if not _guards(walk.get_unseen("watchdog", "mode") or "off"):
+        harmless = ".*"
+    elif is_usual:
+        harmless = "device"
+    else:
+        harmless = ""
     walk.rest("the lab provides its own watchdog device", "watchdog", harmless=harmless)
 
 

@@ -252,7 +252,9 @@ def _warn_if_nodes_differ(walk: Walk) -> None:
     draft, file = walk.draft, walk.at().file
     others = {note.at.file for note in draft.notes if note.at.key == "name"} - {file}
     own = walk.mapping("postgresql", "parameters")
-    for name in _DURABILITY if others else ():
+    if not others:
+        return
+    for name in _DURABILITY:
         key: Path = ("fsync",) if name == "fsync" else ("postgresql", "parameters", name)
         value, at = draft.settings.get(key, ("on", walk.at()))
         set_by_others = draft.precedences.get(key) == Precedence.OVERRIDE and at.file in others

@@ -436,7 +436,9 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
     for name, value in {**_DEFAULTS, **{name: effective[other] for name, other in _FOLLOWS.items()}}.items():
         draft.default(("haproxy", name), value, "HAProxy's default")
     for option, name in _SERVER_OPTIONS.items():
-        for server in backends[0].servers if name in chosen else ():
+        if name not in chosen:
+            continue
+        for server in backends[0].servers:
             if option not in server.options and chosen[name] != _DEFAULTS.get(name):
                 draft.differ(
                     server.at, f"{option} is set only for other servers", "the lab sets it for all servers"

@@ -141,7 +141,9 @@ def _drop_foreign_sections(draft: DraftState) -> None:
 
 def _drop_foreign_tags(draft: DraftState) -> None:
     """Leave out the node tags of a manager that ``--system`` replaces."""
-    for node in draft.nodes if draft.replaced_system else ():
+    if not draft.replaced_system:
+        return
+    for node in draft.nodes:
         if in_use := [name for name, value in node.tags.items() if value is not False]:
             draft.warn(
                 node.at, f"{draft.system} does not support these tags on {node.name}: {', '.join(in_use)}"

@@ -216,8 +216,9 @@ def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete
     for name in ("data_directory", "hba_file", "cluster_name"):
         if ("production_version",) not in draft.settings and (version := version_in(values.get(name, ""))):
             take_version(draft, version, lines[name].at)
-    for name, value in _DEFAULTS.items() if is_complete else ():
-        draft.default(("postgresql", "parameters", name), value, "PostgreSQL's default")
+    if is_complete:
+        for name, value in _DEFAULTS.items():
+            draft.default(("postgresql", "parameters", name), value, "PostgreSQL's default")
 
 
 def _take_sync(draft: Draft, line: Assignment, commit: str | None) -> None:
