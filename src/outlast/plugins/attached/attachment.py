@@ -98,8 +98,10 @@ async def as_observed(found: AttachedSpec) -> AttachedSpec:
     observed = replace(
         cluster.attached, system_id=found.system_id or (shown.pop() if len(shown) == 1 else "")
     )
+    if not found.platform:
+        return observed
     # Discovery on a platform could not reach the manager, so ask it for the expected outage now.
-    for manager in cluster.witnesses if found.platform else ():
+    for manager in cluster.witnesses:
         if isinstance(manager, HasOutageBound):
             with contextlib.suppress(OSError):  # attach reports a manager that does not answer
                 return replace(observed, outage_s=await manager.outage_s())

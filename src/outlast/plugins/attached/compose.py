@@ -120,14 +120,12 @@ def passwords(running: Sequence[ProjectContainer]) -> str:
     """
     if "PGPASSFILE" in os.environ:
         return ""
-    lines = [
-        (host, "*", "*", user, password)
-        for container in running
-        for host in (*container.addresses, *(place[0] for place in container.ports.values() if place))
-        for user, password in (
-            _logins([container]) or _logins(running)
-        ).items()  # a standby's environment may have no password
-    ]
+    lines = []
+    for container in running:
+        # A standby's environment may have no password.
+        logins = _logins([container]) or _logins(running)
+        for host in (*container.addresses, *(place[0] for place in container.ports.values() if place)):
+            lines += [(host, "*", "*", user, password) for user, password in logins.items()]
     return "".join(":".join(re.sub(r"[:\\]", r"\\\g<0>", word) for word in line) + "\n" for line in lines)
 
 

@@ -214,11 +214,9 @@ class ManagedCluster(AttachedCluster):
         async def unmet() -> str:
             nonlocal new
             new = await self.primary()
-            return (
-                (f"the primary is still {new}" if new else "the cluster has no primary")
-                if new in (None, old)
-                else ""
-            )
+            if new not in (None, old):
+                return ""
+            return f"the primary is still {new}" if new else "the cluster has no primary"
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
         assert new is not None

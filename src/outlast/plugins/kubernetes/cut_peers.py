@@ -89,12 +89,14 @@ class PodPeers:
         nodes = [peer for peer in peers if peer in pods and pods[peer].address]
         for node in nodes:
             yield node, pods[node].address, self.ports[node], ports
-        # Block only the DCS's port, because the kubelet's probes may come from the API server's address.
-        for address, port in self.dcs if DCS in peers else ():
-            if usual_ports or not ports or port in ports:
-                yield self.dcs_peer(address, port), address, port, (port,)
-        for address in self.operator if DCS in peers and (usual_ports or not ports) else ():
-            yield OPERATOR, address, 0, ()
+        if DCS in peers:
+            # Block only the DCS's port, because the kubelet's probes may come from the API server's address.
+            for address, port in self.dcs:
+                if usual_ports or not ports or port in ports:
+                    yield self.dcs_peer(address, port), address, port, (port,)
+            if usual_ports or not ports:
+                for address in self.operator:
+                    yield OPERATOR, address, 0, ()
         is_alone = set(self.ports) <= {target, *peers}
         for service in self.services:
             name, spec = service["metadata"]["name"], service["spec"]

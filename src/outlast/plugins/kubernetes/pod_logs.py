@@ -57,7 +57,9 @@ class PodLogs:
         for node, file in self.files.items():
             is_first = node not in self._current
             self._current[node] = ""
-            for run in self._runs(pods[node]) if node in pods else ():
+            if node not in pods:
+                continue
+            for run in self._runs(pods[node]):
                 if not run.is_previous:
                     self._current[node] = run.id
                 if run.id not in self._tasks and not self._denied:

@@ -108,7 +108,9 @@ class ExporterService(_HttpService):
         """Start the exporters."""
         await exporter_service.start(cluster, host, running)
         for job in jobs(cluster.spec):
-            for target in job.targets if job.name == "postgres" else ():
+            if job.name != "postgres":
+                continue
+            for target in job.targets:
                 if target.startswith(f"{host.address}:"):
                     unmet = partial(_not_listening, cluster, target)
                     await wait_for(

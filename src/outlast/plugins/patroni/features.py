@@ -125,5 +125,7 @@ def package_folder(program: Path | None) -> Path | None:
 def _sources(program: Path | None) -> Iterator[str]:
     """Yield the text of each module of a build."""
     folder = package_folder(program)
-    for path in folder.rglob("*.py") if folder else ():
+    if not folder:
+        return
+    for path in folder.rglob("*.py"):
         yield path.read_text(errors="replace")

@@ -151,7 +151,9 @@ def number_sync_standbys(spec: ClusterSpec) -> int:
 
 def priority(node: NodeSpec) -> int:
     """Return a node's candidate priority. A node with priority 0 is never promoted."""
-    return 0 if node.role == "read-only" else (PRIORITY_DEFAULT if node.priority is None else node.priority)
+    if node.role == "read-only":
+        return 0
+    return PRIORITY_DEFAULT if node.priority is None else node.priority
 
 
 def detection_s(spec: ClusterSpec) -> float:

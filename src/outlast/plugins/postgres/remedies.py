@@ -238,10 +238,10 @@ class RemedyCatalog:
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
-        for faster in self.faster_standby_loss() if self.hits_standby() else timeouts:
-            if not any(
-                "haproxy.inter" in remedy.settings for remedy in route
-            ):  # target_s() assumes fast checks.
+        speedups = self.faster_standby_loss() if self.hits_standby() else timeouts
+        for faster in speedups:
+            # target_s() assumes fast checks.
+            if not any("haproxy.inter" in remedy.settings for remedy in route):
                 yield faster
             if route:
                 yield together(faster, *route)

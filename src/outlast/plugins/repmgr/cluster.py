@@ -402,4 +402,6 @@ class RepmgrCluster(pg.OperableServers):
 
 
 def _state(status: RepmgrStatus | None) -> str:
-    return "unreachable" if status is None else "running" if status.runs else "unmanaged"
+    if status is None:
+        return "unreachable"
+    return "running" if status.runs else "unmanaged"

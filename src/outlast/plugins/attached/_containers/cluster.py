@@ -74,7 +74,9 @@ class ScratchCluster(AttachedCluster):
     async def view(self) -> ClusterView:
         """Return the servers' state. The cluster is not ready while one of its other containers is down."""
         view = await super().view()
-        for host, container in self.containers.containers.items() if view.ready else ():
+        if not view.ready:
+            return view
+        for host, container in self.containers.containers.items():
             if not container.port and (state := await self.containers.state(host)) in _DOWN:
                 last = await last_line(self.containers, host, self.credentials.passwords.values())
                 missing = f"the container of {host} is {state}, and its log ends with: {last}"

@@ -144,7 +144,9 @@ class GuardedFault(Fault):
         await self._inner.heal(cluster, injection)
         machines = self._cluster.machines
         takes_member = takes_dcs_member(self._cluster.attached, self.name, injection.params)
-        for target in injection.targets if self._breaks else ():
+        if not self._breaks:
+            return
+        for target in injection.targets:
             if target in machines.broken:
                 machines.broken.remove(target)
             if takes_member and target in machines.without_dcs:

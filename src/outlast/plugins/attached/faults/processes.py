@@ -50,7 +50,9 @@ class CarriedSignal(SteppedFault):
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a program that a target does not run, or that nothing could start again."""
         program = program_of(self.attached, self.name, params)
-        for target in targets if program else ():
+        if not program:
+            return
+        for target in targets:
             own = self._node_programs(target)
             if program not in (*own, *self.attached.host(target).units):
                 aliases = [MANAGER, SERVER][2 - len(own) :]
@@ -165,8 +167,9 @@ class CarriedSignal(SteppedFault):
         if not self._kills:
             return
         action.steps += self.units.steps("stop", running)
-        for address in () if suspended else host.virtual_addresses:
-            action.steps.append(self.command(["ip", "address", "flush", "to", address], target))
+        if not suspended:
+            for address in host.virtual_addresses:
+                action.steps.append(self.command(["ip", "address", "flush", "to", address], target))
         disabled = await self.units.not_at_boot(target, running)
         action.undo += self.units.start_steps(target, [unit for unit in running if unit not in disabled])
         action.afterwards = await self._restoring(target, disabled)

@@ -179,9 +179,10 @@ class VirtualNemesis:
             for host in other.targets
         }
         may_start = self._drill.operator.get("start", True)
-        for host in () if fault.step.fault == "net_partition" else fault.targets:
-            if host not in kept_off and (may_start or host in cluster.powered_off):
-                cluster.bring_back(host)
+        if fault.step.fault != "net_partition":
+            for host in fault.targets:
+                if host not in kept_off and (may_start or host in cluster.powered_off):
+                    cluster.bring_back(host)
         world.refresh()
 
     def _record_failure(self, step: PlannedInjection, error: OutlastError) -> None:

@@ -67,11 +67,13 @@ class PostgresInstall:
 
     def _lacking(self, extensions: Sequence[str]) -> list[str]:
         """Return the given extensions that it lacks, or [] if its extension directory cannot be found."""
+        if not extensions:
+            return []
         prefix = self.bin_dir.parent
         shares = [prefix / "share" / part for part in ("", "postgresql", "pgsql")]
         if prefix.parent == Path("/usr/lib/postgresql"):
             shares.insert(0, Path("/usr/share/postgresql", prefix.name))
-        for share in shares if extensions else ():
+        for share in shares:
             if self.image:
                 files = image_output(self.image, "ls", str(share / "extension")).split()
             else:
