@@ -282,7 +282,9 @@ def installed_plugins() -> tuple[LoadedPlugin, ...]:
 
 def warn_of_broken_plugins() -> None:
     """Warn about installed plugins that cannot be loaded or that claim a name in use. Imports none of their parts."""
-    for kind in fields(Plugin) if installed_plugins() else ():
+    if not installed_plugins():
+        return
+    for kind in fields(Plugin):
         _all_entries(kind.name)
 
 

@@ -259,7 +259,9 @@ class OwnCluster(ClusterHandle):
                 raise FaultError(
                     f"{injected._kind.name} on {', '.join(record.targets)} {verb}: {record.evidence}"
                 )
-            for skip in await injections.fast_forward(open_injection) if self._fast_forward else ():
+            if not self._fast_forward:
+                return open_injection
+            for skip in await injections.fast_forward(open_injection):
                 injected.evidence += f"; {skip}"
                 if not skip.skipped:
                     await injections.heal(open_injection)

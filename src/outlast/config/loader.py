@@ -315,9 +315,11 @@ def _zones(preset: ClusterSpec, spec: ClusterSpec) -> dict[str, list[str]]:
         before = {
             member.name: zone_of[member.name] for member in getattr(preset, group) if member.name in zone_of
         }
+        if not before:
+            continue
         names = [member.name for member in getattr(spec, group)]
         kept = before if before.keys() <= set(names) else {}
         next_zone = cycle(dict.fromkeys(before.values()))
-        for name in names if before else ():
+        for name in names:
             zones[kept.get(name) or next(next_zone)].append(name)
     return {zone: names for zone, names in zones.items() if names}

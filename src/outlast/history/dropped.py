@@ -26,7 +26,9 @@ class Dropped:
     def __str__(self) -> str:
         total = sum(self.counts.values())
         reasons = [f"{count} {reason}" for reason, count in self.counts.items()]
-        listed = "; ".join(reasons[:_REASONS_SHOWN] + ["…"] * (len(reasons) > _REASONS_SHOWN))
+        listed = "; ".join(reasons[:_REASONS_SHOWN])
+        if len(reasons) > _REASONS_SHOWN:
+            listed += "; …"
         return f"{total} event{' was' if total == 1 else 's were'} dropped ({listed})"
 
 

@@ -53,7 +53,9 @@ def port_holder(port: int) -> str:
     scans all processes, which takes a few milliseconds.
     """
     sockets = {f"socket:[{inode}]" for inode in _listening(port)}
-    for process in Path("/proc").glob("[0-9]*") if sockets else ():
+    if not sockets:
+        return ""
+    for process in Path("/proc").glob("[0-9]*"):
         try:
             if not any(str(file.readlink()) in sockets for file in (process / "fd").iterdir()):
                 continue

@@ -206,9 +206,11 @@ def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefini
 
 def _superseded(terms: Terms) -> dict[str, str]:
     """Map each limit that cannot be checked because the drill deletes rows to the check that replaces it."""
+    if not terms.deletes_rows:
+        return {}
     return {
         check.key: check.after_mistake
-        for check in (DECLARED.values() if terms.deletes_rows else ())
+        for check in DECLARED.values()
         if check.after_mistake and DECLARED[check.after_mistake].key != check.key
     }
 

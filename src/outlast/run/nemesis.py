@@ -299,7 +299,9 @@ async def _wait_until_healthy(cluster: Cluster) -> str:
         is_protected = cluster.spec.sync == "off" or any(
             node.sync in ("sync", "quorum") for node in view.nodes
         )
-        return view.missing or "no standby is synchronous" * (not is_protected)
+        if view.missing:
+            return view.missing
+        return "" if is_protected else "no standby is synchronous"
 
     timeout_s = max(cluster.model.outage_s, _EXTERNAL_RECOVERY_S if is_external(cluster.spec) else 0)
     try:

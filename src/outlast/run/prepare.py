@@ -114,7 +114,9 @@ def _check_until(drill: DrillSpec) -> None:
     file = f"drill {drill.name}"
     if conflict := until_conflict(drill):
         raise ConfigError(conflict.reason, file=file, key=dotted(conflict.path), hint=conflict.hint)
-    for name in drill.workload if drill.until == "recovered" else ():
+    if drill.until != "recovered":
+        return
+    for name in drill.workload:
         if WORKLOADS[name].is_kit:
             reason = f"the {name} workload must run for the full duration, because it measures how its programs recover"
             raise ConfigError(reason, file=file, key="until", hint="remove 'until: recovered'")

@@ -83,5 +83,6 @@ def _symptoms(finding: Finding, rule: CauseRule, document: RunDocument) -> Itera
     drill = stored_drill({**document.drill, "route": route}, document.name, offline=True)
     wanted_failover = finding.name == "leader_changes" and finding.limit
     limit_s = finding.limit if finding.name == "outage" and isinstance(finding.limit, int | float) else None
-    for kind in _NO_PRIMARY if wanted_failover else _KINDS.get(definition_of(finding.name).symptom, ()):
+    kinds = _NO_PRIMARY if wanted_failover else _KINDS.get(definition_of(finding.name).symptom, ())
+    for kind in kinds:
         yield ObservedSymptom(kind=kind, drill=drill, causes=(rule.id,), rto_s=limit_s)

@@ -111,11 +111,9 @@ class ConsensusCluster(MemberCluster):
         async def unmet() -> str:
             nonlocal leader
             leader = await self.leader_record()
-            return (
-                (f"{leader} is still the leader" if leader else "the cluster has no leader")
-                if leader in (None, old)
-                else ""
-            )
+            if leader not in (None, old):
+                return ""
+            return f"{leader} is still the leader" if leader else "the cluster has no leader"
 
         await wait_for(unmet, MOVE_TIMEOUT_S, f"{target} to become the leader")
         assert leader is not None

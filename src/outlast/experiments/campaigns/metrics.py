@@ -49,8 +49,9 @@ class CampaignMetrics(Collector):
             runs.add_metric([*labels, "invalid"], cell.runs - cell.counted)
             for bound, share in zip(("low", "high"), wilson(cell.failed, cell.counted), strict=True):
                 rate.add_metric([*labels, bound], share)
-            for name, quantile in cell.outage_s.quantiles.items() if cell.outage_s else ():
-                outage.add_metric([*labels, name], quantile.value)
+            if cell.outage_s:
+                for name, quantile in cell.outage_s.quantiles.items():
+                    outage.add_metric([*labels, name], quantile.value)
         return [runs, rate, outage]
 
 

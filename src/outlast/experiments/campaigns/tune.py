@@ -247,13 +247,11 @@ def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
         for tolerance in measured
         if tolerance.outage_s is not None
     ]
-    return [
-        tolerance
-        for tolerance, own in merits
-        if not any(
-            other != own and all(a >= b for a, b in zip(other, own, strict=True)) for _, other in merits
-        )
-    ]
+
+    def dominates(other: tuple[float, ...], own: tuple[float, ...]) -> bool:
+        return other != own and all(a >= b for a, b in zip(other, own, strict=True))
+
+    return [tolerance for tolerance, own in merits if not any(dominates(other, own) for _, other in merits)]
 
 
 def recommended(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> Tolerance | None:

@@ -39,8 +39,9 @@ class DiskFault(Fault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Check that each target has a dedicated disk, unless the cluster has sealed hosts. Raises HostError."""
-        for target in () if isinstance(cluster, HasSealedHosts) else targets:
-            disk_of(cluster, target)
+        if not isinstance(cluster, HasSealedHosts):
+            for target in targets:
+                disk_of(cluster, target)
         return Injection(self.name, targets, params)
 
 

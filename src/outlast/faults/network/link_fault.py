@@ -102,7 +102,9 @@ def far_ends(cluster: Cluster, peers: str) -> tuple[str, ...]:
 
 def ports_of(given: JSON) -> tuple[int, ...]:
     """Parse ports from a number, a list or a comma-separated string. Return () if empty. Raises ConfigError."""
-    numbers = given if isinstance(given, list) else str(given).split(",") if given not in ("", None) else []
+    if given in ("", None):
+        return ()
+    numbers = given if isinstance(given, list) else str(given).split(",")
     try:
         ports = tuple(int(str(word)) for word in numbers)
     except ValueError as error:

@@ -194,7 +194,9 @@ def joined(effects: Sequence[Effect]) -> Effect:
     evidence = "; ".join(effect.words for effect in shown[:_WORDS_MAX])
     if len(shown) > _WORDS_MAX:
         evidence += f"; and {plural(len(shown) - _WORDS_MAX, 'more link')}"
-    return Effect(False if missed else True if known else None, evidence)
+    if missed:
+        return Effect(False, evidence)
+    return Effect(True if known else None, evidence)
 
 
 def was(delay_ms: float | None) -> str:

@@ -121,7 +121,9 @@ class EventColumns:
         templates = [template(text) if text else ("", []) for text in by_shape]
         filled = np.flatnonzero(np.array([bool(slots) for _, slots in templates])[shape])
         filled = filled[grouped(shape[filled])]
-        for group in np.split(filled, np.flatnonzero(np.diff(shape[filled])) + 1) if len(filled) else ():
+        if not len(filled):
+            return texts
+        for group in np.split(filled, np.flatnonzero(np.diff(shape[filled])) + 1):
             text, slots = templates[shape[group[0]]]
             texts[group] = self._filled(events[group], text, slots)
         return texts
