@@ -38,7 +38,7 @@ _PARAMETERS: Final = ("workload", "command")
 _DEFAULTS: Final = (
     "workload.command.unassisted=true",
     "workload.command.private_directory=true",
-    "workload.command.learn=20s",
+    "workload.command.learn=15s",
 )
 
 

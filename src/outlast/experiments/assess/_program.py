@@ -59,6 +59,10 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     if _had_no_commit(report, experiment) and not any(check["verdict"] == "fail" for check in checks):
         reason = "your program made no synchronous commit while Outlast waited for one"
         return RunOutcome(seed=seed, gap=reason, is_refused=True, is_inapplicable=True)
+    if _has_moved_back(report) and not any(check["verdict"] == "fail" for check in checks):
+        return RunOutcome(
+            seed=seed, gap="the old primary was promoted again, which may have rescued your program"
+        )
     usual = outcome_of(end, experiment, seed, None)
     problems = [check for check in checks if check["verdict"] != "pass"]
     is_spoiled = any(check["name"] in _OF_THE_EXPERIMENT for check in problems)
@@ -77,6 +81,15 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         gap=undecided[0]["summary"].partition("\n")[0] if undecided else "",
         has_other_failure=any(check["verdict"] == "fail" for check in undecided),
     )
+
+
+def _has_moved_back(report: Document) -> bool:
+    """Return whether the first primary was replaced, and then became the primary again."""
+    changes = report["transitions"]
+    primaries = [
+        change["node"] for change in changes if (change["source"], change["role"]) == ("node", "primary")
+    ]
+    return len(set(primaries)) > 1 and primaries[0] == primaries[-1]
 
 
 def _had_no_commit(report: Document, experiment: Experiment) -> bool:

@@ -34,7 +34,9 @@ class Operator:
         self._cluster = cluster
         self._say = say
         self._pace = settings.PACES[cluster.spec.profile]
+        self._primary = ""
         self._bad = 0
+        """How many consecutive probes have shown that this primary is lost."""
         self._failed_on = ""
         self._silent: dict[str, int] = {}
 
@@ -50,7 +52,12 @@ class Operator:
 
     async def _look(self) -> None:
         cluster = self._cluster
+        # Wait for a switchover to end. Its primary accepts no writes and then has no standby, but has not failed.
+        async with cluster.leadership.held():
+            pass
         view, record = await cluster.view(), cluster.leadership.read()
+        if record.primary != self._primary:
+            self._primary, self._bad = record.primary, 0
         sign = trouble(view, record.primary)
         self._bad = self._bad + 1 if sign else 0
         if self._bad >= self._pace.bad_looks and operator_log.allows(cluster.lab.folder, "failover"):

@@ -81,20 +81,28 @@ class ActivityWatch:
         """Stop that."""
         await stop_polling(*self._tasks)
 
-    def has_rare_writes(self, *, needs_writes: bool) -> bool:
-        """Return whether some kind of write has been seen after start-up, but too seldom to know its rhythm.
+    def has_rare_work(self, *, needs_writes: bool) -> bool:
+        """Return whether some work has been seen after start-up, but too seldom to know its rhythm.
 
         Args:
             needs_writes: Whether it also counts as rare that no write has a rhythm yet.
         """
+        self._read()
         at_ns, is_known = now_ns(), False
-        for part in (part for part in self._parts(at_ns) if part.kind is PartKind.WRITES):
+        for part in self._parts(at_ns):
             rhythm = rhythm_of(part, self.since_ns, at_ns)
             if rhythm and rhythm.is_certain:
-                is_known = True
-            elif part.times_ns[-1] > self.since_ns + _START_UP_NS:
-                return True
+                is_known = is_known or part.kind is PartKind.WRITES
+            elif part.times_ns and part.times_ns[-1] > self.since_ns + _START_UP_NS:
+                # The servers publish the reads of start-up late, so other work is awaited only until it is overdue.
+                due_ns = 2 * part.times_ns[-1] - self.since_ns + _START_UP_NS
+                if part.kind is PartKind.WRITES or at_ns < due_ns:
+                    return True
         return needs_writes and not is_known
+
+    def has_held_locks(self) -> bool:
+        """Return whether advisory locks were part of the steady state."""
+        return any(part.kind is PartKind.LOCK for part in self._parts(self.fault_ns))
 
     def last_seen(self) -> list[tuple[int, int]]:
         """Return when each steady part last worked, and for how long it may then pause.

@@ -90,6 +90,8 @@ class ProgramSession:
         )
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
+        self._awaits_parts = False
+        """False if the user injects the faults, which a part's own pause must then not be taken for."""
         self._answers: list[tuple[int, int]] = []
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
         self._secrets += http_settings.secrets(settings.http, self._variables)
@@ -204,10 +206,12 @@ class ProgramSession:
         )  # the commit that showed it to be working belongs to that state
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
-        await asyncio.sleep((stated_s or _LEARN_S * is_planned) - lead_s)
-        deadline = activity.since_ns + _LEARN_MAX_S * NS_PER_S
+        self._awaits_parts = is_planned
+        # A job at the stated interval must have run once more, and the servers must have published that.
+        await asyncio.sleep(stated_s + _CONFIRM_NS / NS_PER_S if stated_s else _LEARN_S * is_planned - lead_s)
+        deadline = activity.since_ns + max(_LEARN_MAX_S, 3 * (stated_s or 0) + _LEARN_S) * NS_PER_S
         while is_planned and now_ns() < deadline and not (ops := self._recent_ops()).f_is(ENDED).any():
-            if not activity.has_rare_writes(needs_writes=not self._reported_ns(ops)):
+            if not activity.has_rare_work(needs_writes=not self._reported_ns(ops)):
                 break
             await asyncio.sleep(5 * _POLL_S)
         activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
@@ -219,8 +223,11 @@ class ProgramSession:
         """
         ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
+        worked_ns = min([self._last_work_ns(ops), *urls_ns])
+        if not self._awaits_parts:
+            return worked_ns
         self._answers = [answer for answer in self._answers if answer[0] > at_ns - _CONFIRM_NS]
-        self._answers.append((at_ns, min([self._last_work_ns(ops), *urls_ns])))
+        self._answers.append((at_ns, worked_ns))
         return min(worked_ns for _, worked_ns in self._answers)
 
     def _last_work_ns(self, ops: Ops) -> int:
@@ -229,7 +236,7 @@ class ProgramSession:
         worked_ns = self._reported_ns(ops)
         if not attempts(ops, self._config).any():
             worked_ns = max([worked_ns, *(times[-1] for times in self._work_ns())])
-        parts = self._activity.last_seen() if self._activity else []
+        parts = self._activity.last_seen() if self._activity and self._awaits_parts else []
         return min([worked_ns, *(last_ns for last_ns, _ in parts)])
 
     def slack_ns(self, wanted_ns: int) -> int:
@@ -361,6 +368,9 @@ class ProgramSession:
             return
         if self._activity and self._activity.error:
             yield f"whether the program's connections recovered ({self._activity.error})"
+        has_own_checks = self._settings.stored_ids or self._settings.invariants
+        if self._activity and self._activity.has_held_locks() and not has_own_checks:
+            yield "whether a process went on without its advisory lock (stored_ids or invariants can show that)"
         for kind, names in (
             ("unlogged", self._watch.tables.unlogged),
             ("foreign", self._watch.tables.foreign),

@@ -82,7 +82,7 @@ SHARED: Final = (
         "learn",
         "duration",
         None,
-        "how long to observe the program before the first fault; if not set, 5s, or up to 50s if it writes rarely",
+        "the interval of the program's rarest job, for which it is observed at least before the first fault",
         minimum=1,
     ),
     Parameter(
