@@ -57,6 +57,7 @@ PARTS = {
     "reads are published late": ([part("reads", BEFORE + during((20, 30)))], "pass", None),
     "it happened once": ([part("queries", [4])], "pass", None),
     "it had finished": ([part("queries", during((0, 2)))], "pass", None),
+    "a slow reader is overdue by the limit": ([part("queries", [-6, -1, 4])], "fail", "never-reconnected"),
     "it was seen twice": ([part("queries", [1, 4])], "unknown", None),
     "a query keeps failing": ([errors(11, 30)], "fail", "repeats-error"),
     "a query fails for a while": ([errors(11, 15)], "pass", None),

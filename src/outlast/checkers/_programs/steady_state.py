@@ -10,7 +10,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import pairwise, zip_longest
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -46,18 +46,24 @@ class Rhythm(NamedTuple):
 
 
 class LatePart(NamedTuple):
-    """A part that was silent from start_ns to end_ns. ended: False if the run ended first."""
+    """A part that was silent from start_ns to end_ns.
+
+    Attributes:
+        due_ns: When its next work would have shown at the latest, without a fault.
+        ended: False if the run ended first.
+    """
 
     part: ProgramPart
     rhythm: Rhythm
     start_ns: int
+    due_ns: int
     end_ns: int
     ended: bool
 
     @property
     def certain_ns(self) -> int:
         """The time for which it certainly did not work."""
-        return max(0, self.end_ns - self.start_ns - self.rhythm.slack_ns) if self.rhythm.is_certain else 0
+        return max(0, self.end_ns - self.due_ns) if self.rhythm.is_certain else 0
 
 
 def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
@@ -92,8 +98,8 @@ def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
     """Yield the surviving commits that made each kind of change to each table."""
     ops, keys_of = history.ops, defaultdict(list)
     durable = durable_acks_of(history, commit_function(record.workload))
-    for key, changes in enumerate(record.changes or record.tables):
-        for change in changes:
+    for key, (changes, tables) in enumerate(zip_longest(record.changes, record.tables, fillvalue=())):
+        for change in changes or tables:
             keys_of[change].append(key)
     for change, keys in sorted(keys_of.items()):
         times = np.sort(ops.complete_ns[durable & np.isin(ops.key, keys)])
@@ -128,7 +134,8 @@ def _late(
         start_ns, end_ns = max(silences, key=lambda silence: silence[1] - silence[0], default=(0, 0))
         ended = end_ns < history.end_ns
         if end_ns > max(start_ns, resumed_ns) + rhythm.slack_ns + (MARGIN_NS if ended else NS_PER_S):
-            yield LatePart(part, rhythm, start_ns, end_ns, ended)
+            last_ns = times[bisect_left(times, end_ns) - 1]
+            yield LatePart(part, rhythm, start_ns, max(start_ns, last_ns + rhythm.slack_ns), end_ns, ended)
 
 
 def repeated_errors(record: ProgramRecord, after_ns: int) -> list[ErrorSeries]:

@@ -60,7 +60,7 @@ class RemedyCatalog:
 
     def remedies(self) -> tuple[Remedy, ...]:
         """Return the remedies that change a setting and are valid for the cluster, the most promising first."""
-        if self.symptom.kind is FindingKind.FEATURE_LOST:
+        if self.symptom.kind in (FindingKind.FEATURE_LOST, FindingKind.PROGRAM_ERROR):
             return ()  # the finding has its own advice
         candidates = {
             FindingKind.LOST_WRITES: self.for_lost_writes,
