@@ -68,9 +68,9 @@ class RenderedSettings:
         return name if name in self.table.defaults else name.rstrip("0123456789")
 
 
-def same_value(value: str, other: str) -> bool:
+def same_value(one: str, other: str) -> bool:
     """Return whether two values mean the same, as on and true do, or 2s and 2000 (ms)."""
-    return normalized_value(value) == normalized_value(other)
+    return normalized_value(one) == normalized_value(other)
 
 
 def assignments(text: str) -> dict[str, str]:

@@ -24,17 +24,17 @@ class Network:
         self.unplugged: set[str] = set()
         self.partitions: list[Sequence[Rule]] = []
 
-    def connects(self, host: str, other: str, port: int) -> bool:
+    def connects(self, one: str, other: str, port: int) -> bool:
         """Return whether TCP works between two hosts. It needs both directions."""
-        if host == other:
+        if one == other:
             return True
-        if host in self.unplugged or other in self.unplugged:
+        if one in self.unplugged or other in self.unplugged:
             return False
         for rules in self.partitions:
             for rule in rules:
                 if (
-                    (host in rule.sources and other in rule.destinations)
-                    or (other in rule.sources and host in rule.destinations)
+                    (one in rule.sources and other in rule.destinations)
+                    or (other in rule.sources and one in rule.destinations)
                 ) and (not rule.ports or port in rule.ports):
                     return False
         return True
