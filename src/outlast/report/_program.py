@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 import numpy as np
 
@@ -12,10 +13,15 @@ from outlast.checkers._programs.downtime import RECOVERED_AFTER, RECOVERY
 from outlast.checkers._programs.losses import CommitCounts, listed
 from outlast.history._http import RequestCounts, requests_to
 from outlast.history._programs import OUTPUT_FILE, ProgramRecord, commit_function
+from outlast.history._steady_state import PartKind
 from outlast.history.documents import Documented
 from outlast.history.history import History
 from outlast.history.wording import joined, plural
 from outlast.report.findings import CheckResult
+
+_UNCHECKED_LOCK: Final = (
+    "whether a process went on without its advisory lock; stored_ids or invariants can show that"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +41,7 @@ class ProgramReport(Documented):
     http: tuple[RequestCounts, ...] = ()
     assistance: str = ""
     failures_observed: bool = True
+    has_unchecked_lock: bool = False
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -60,6 +67,7 @@ class ProgramReport(Documented):
             tuple(counted for record in history.programs for counted in _request_counts(history, record)),
             next((record.assistance for record in history.programs if record.assistance), ""),
             all(history.ops.f_is(record.workload).any() for record in history.programs),
+            any(map(_has_unchecked_lock, history.programs)),
         )
 
     @property
@@ -68,6 +76,8 @@ class ProgramReport(Documented):
         notes = [("HTTP", f"{counted.request}: {counted.text}") for counted in self.http]
         if self.unchecked:
             notes.append(("Not checked", joined(self.unchecked)))
+        if self.has_unchecked_lock:
+            notes.append(("Not checked", _UNCHECKED_LOCK))
         if self.started_late:
             notes.append(
                 (
@@ -86,6 +96,11 @@ def unobserved_failures(program: ProgramReport | None) -> str:
         "" if program.committed is None else f"The servers showed {plural(program.committed, 'commit')}. "
     )
     return f"{commits}Failed attempts were not observed: that needs --http or the line protocol"
+
+
+def _has_unchecked_lock(record: ProgramRecord) -> bool:
+    parts = record.steady_state.parts if record.steady_state else ()
+    return any(part.kind is PartKind.LOCK for part in parts) and not (record.ids or record.invariants)
 
 
 def _request_counts(history: History, record: ProgramRecord) -> Iterator[RequestCounts]:

@@ -100,10 +100,6 @@ class ActivityWatch:
                     return True
         return needs_writes and not is_known
 
-    def has_held_locks(self) -> bool:
-        """Return whether advisory locks were part of the steady state."""
-        return any(part.kind is PartKind.LOCK for part in self._parts(self.fault_ns))
-
     def last_seen(self) -> list[tuple[int, int]]:
         """Return when each steady part last worked, and for how long it may then pause.
 

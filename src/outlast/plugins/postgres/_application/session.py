@@ -368,9 +368,6 @@ class ProgramSession:
             return
         if self._activity and self._activity.error:
             yield f"whether the program's connections recovered ({self._activity.error})"
-        has_own_checks = self._settings.stored_ids or self._settings.invariants
-        if self._activity and self._activity.has_held_locks() and not has_own_checks:
-            yield "whether a process went on without its advisory lock (stored_ids or invariants can show that)"
         for kind, names in (
             ("unlogged", self._watch.tables.unlogged),
             ("foreign", self._watch.tables.foreign),
