@@ -31,6 +31,13 @@ STEPS = {
     NEVER_RECONNECTED: FAILOVER,
     EXITED: FAILOVER,
 }
+OTHER_FIXES = {
+    DEAD_HOST: [NEVER_RECONNECTED, EXITED],
+    READ_ONLY: [NEVER_RECONNECTED, EXITED],
+    NEVER_RECONNECTED: [READ_ONLY],
+    EXITED: [READ_ONLY],
+}
+"""What else a program needs to survive each step. After a failover, it may reach the old primary as a standby."""
 DURATION_S = {DEAD_HOST: 45, READ_ONLY: 45, NEVER_RECONNECTED: 25, EXITED: 25}
 """The first two outlast the JVM's DNS cache, so that the cache alone cannot fail a program."""
 REACHES_OLD_PRIMARY = ("--set=endpoint.awaits_old_primary=true", "--set=endpoint.stale_for=10s")
@@ -90,7 +97,7 @@ def not_recovered(result: dict) -> set[str]:
 @pytest.mark.parametrize("rule", SETTINGS)
 def test_each_program_fails_without_its_printed_settings(tmp_path, monkeypatch, rule):
     monkeypatch.chdir(tmp_path)
-    result = run_programs(rule, [fix for fix in (NEVER_RECONNECTED, EXITED) if fix != rule], tmp_path)
+    result = run_programs(rule, OTHER_FIXES[rule], tmp_path)
     assert not_recovered(result) == {table_of(stack) for stack in SETTINGS[rule]}
     assert result["verdict"] == "fail"
     drivers = {driver for stack in SETTINGS[rule] for driver in PROGRAMS[stack].drivers}
@@ -101,7 +108,7 @@ def test_each_program_fails_without_its_printed_settings(tmp_path, monkeypatch, 
 @pytest.mark.parametrize("rule", SETTINGS)
 def test_each_program_passes_with_its_printed_settings(tmp_path, monkeypatch, rule):
     monkeypatch.chdir(tmp_path)
-    result = run_programs(rule, [NEVER_RECONNECTED, EXITED, rule], tmp_path)
+    result = run_programs(rule, [*OTHER_FIXES[rule], rule], tmp_path)
     assert not_recovered(result) == set()
     assert result["verdict"] == "pass", result["checks"]
 
