@@ -14,9 +14,11 @@ class PartKind(StrEnum):
     LISTEN = "listen"
     LOCK = "lock"
     QUERIES = "queries"
+    WORKERS = "workers"
     CONNECTIONS = "connections"
     WRITES = "writes"
     READS = "reads"
+    NOTIFICATIONS = "notifications"
 
 
 @dataclass(frozen=True, slots=True)

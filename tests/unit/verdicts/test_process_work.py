@@ -6,9 +6,9 @@ from histories import s
 from outlast.plugins.postgres._application.process_work import ProcessWork
 
 
-def connections(process, count, replies, opened=0):
+def connections(process, count, replies, opened=0, pid=1):
     usual = {"process": process, "opened_ns": s(opened), "waits_since_ns": 0, "is_unanswered": False}
-    return [{**usual, "replies": replies}] * count
+    return [{**usual, "replies": replies, "pid": pid}] * count
 
 
 def working_at_the_end(before, after, locks=0):
@@ -37,3 +37,14 @@ def test_a_leader_may_disconnect_when_another_process_takes_over(locks, is_excus
 def test_a_leader_must_reconnect_if_its_rivals_stay_connected():
     before = connections("a", 1, 1) + connections("b", 1, 0)
     assert not working_at_the_end(before, connections("b", 1, 1, opened=12), locks=1)["queries", "a"]
+
+
+def test_a_pool_that_refills_is_not_work():
+    assert not working_at_the_end(connections("a", 1, 5), connections("a", 2, 0, opened=12))["queries", "a"]
+
+
+@pytest.mark.parametrize(("replies", "is_back"), [(5, False), (10, True)])
+def test_processes_of_one_name_must_all_work_unless_the_others_take_over(replies, is_back):
+    before = connections("app", 1, 5, pid=1) + connections("app", 1, 5, pid=2)
+    after = connections("app", 1, replies, 12, pid=1) + connections("app", 1, 0, 12, pid=2)
+    assert working_at_the_end(before, after)["workers", "app"] is is_back

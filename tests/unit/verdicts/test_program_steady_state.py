@@ -55,6 +55,8 @@ PARTS = {
     "a lock excuses no process": ([part("queries", BEFORE), LOCK_IS_BACK], "fail", "never-reconnected"),
     "threads die": ([part("queries", QUICK), part("connections", BEFORE, 8)], "fail", "never-reconnected"),
     "reads are published late": ([part("reads", BEFORE + during((20, 30)))], "pass", None),
+    "it may have died down": ([part("queries", [-5, -4, -3, -2, 1])], "unknown", None),
+    "notifications stop": ([part("listen", QUICK, 1), part("notifications", BEFORE)], "fail", "lost-listen"),
     "it happened once": ([part("queries", [4])], "pass", None),
     "it had finished": ([part("queries", during((0, 2)))], "pass", None),
     "a slow reader is overdue by the limit": ([part("queries", [-6, -1, 4])], "fail", "never-reconnected"),

@@ -38,6 +38,8 @@ def described_part(part: ProgramPart | ErrorSeries) -> str:
         PartKind.LISTEN: f"LISTEN on {part.name}",
         PartKind.LOCK: f"the advisory {'lock' if part.count == 1 else 'locks'} {part.name}",
         PartKind.QUERIES: f"the queries of {part.name}",
+        PartKind.NOTIFICATIONS: "the notifications that it received",
+        PartKind.WORKERS: f"some of the {part.count} busy processes of {part.name}",
         PartKind.CONNECTIONS: f"some of the {part.count} connections of {part.name}",
         PartKind.READS: f"reads of {part.name}",
     }[part.kind]
@@ -124,6 +126,17 @@ def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, end
         elif part.kind is PartKind.QUERIES and not ended:
             sentence = f"The process {part.name} lost its connection, and never reconnected."
             yield cause_in_program(record, "program-never-reconnected", sentence)
+        elif part.kind is PartKind.WORKERS and not ended:
+            sentence = (
+                f"Of the {part.count} processes of {part.name} that kept querying before the fault, at least one "
+                "did not start again, and the others did not take over its work."
+            )
+            yield cause_in_program(record, "program-never-reconnected", sentence)
+        elif part.kind is PartKind.NOTIFICATIONS and len(parts) == 1:
+            sentence = (
+                f"Your program's notifications did not resume{in_time}. It may listen on fewer channels now."
+            )
+            yield cause_in_program(record, "program-lost-listen", sentence)
         elif part.kind is PartKind.CONNECTIONS and not ended:
             sentence = (
                 f"The process {part.name} reopened only some of its {part.count} connections, and stayed below two "

@@ -211,6 +211,11 @@ class ProgramOutage(Outage):
             recovery = f"{who} recovered within {_SAME_TIME_S:g} s of the cluster"
         else:
             recovery = f"{who} recovered {rounded_seconds(late_s)} later than the cluster"
+            is_helped = any(
+                back_ns + MARGIN_NS < (fault.healing_ns or 0) < gap.end_ns for fault in history.faults
+            )
+            if is_helped and finding.verdict is Verdict.FAIL:
+                recovery += ", and only after the fault was healed"
         lasted = seconds_beside((gap.end_ns - gap.start_ns) / NS_PER_S, self.limit)
         details: dict[str, JSON] = {
             RECOVERY: recovery,

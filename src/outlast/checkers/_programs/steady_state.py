@@ -28,6 +28,7 @@ _OLDER_RUNS_NS: Final = 10 * NS_PER_S
 _STATISTICS_DELAY_NS: Final = 10 * NS_PER_S
 _CERTAIN_SECONDS: Final = 3
 _DENSE_EVENTS: Final = 8
+_OF_A_PROCESS: Final = (PartKind.WORKERS, PartKind.CONNECTIONS)
 _SILENCING: Final = ("host_power_off", "host_frozen", "power_loss", "net_blackhole")
 
 
@@ -37,7 +38,7 @@ class Rhythm(NamedTuple):
     Attributes:
         pause_ns: Its longest pause.
         slack_ns: How much of a later silence may be its own pause, or a delay in observing it.
-        is_certain: Whether it was seen often enough for its absence to be a failure.
+        is_certain: Whether it was seen often and recently enough for its absence to be a failure.
     """
 
     pause_ns: int
@@ -79,7 +80,9 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     if part.kind is PartKind.READS:
         slack_ns += _STATISTICS_DELAY_NS
     seconds = len({(at_ns - before[0] + NS_PER_S // 10) // NS_PER_S for at_ns in before})
-    return Rhythm(pause_ns, slack_ns, bool(part.count) or seconds >= _CERTAIN_SECONDS)
+    # Work that is overdue may be dying down, as the reads for a cache do.
+    is_overdue = fault_ns - before[-1] > pause_ns + NS_PER_S // 2
+    return Rhythm(pause_ns, slack_ns, bool(part.count) or (seconds >= _CERTAIN_SECONDS and not is_overdue))
 
 
 def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
@@ -113,11 +116,9 @@ def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list
         resumed_ns: When the program first worked again. A part that stops well after that has finished its work.
     """
     late = list(_late(history, _steady_parts(history, record), resumed_ns))
-    # A process that never worked again has no connections either, which need not be reported twice.
+    # A process that never worked again has fewer workers and connections too, which need not be reported.
     gone = {found.part.name for found in late if found.part.kind is PartKind.QUERIES and not found.ended}
-    return [
-        found for found in late if found.part.kind is not PartKind.CONNECTIONS or found.part.name not in gone
-    ]
+    return [found for found in late if found.part.kind not in _OF_A_PROCESS or found.part.name not in gone]
 
 
 def _late(

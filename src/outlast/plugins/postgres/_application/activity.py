@@ -163,6 +163,8 @@ class ActivityWatch:
             keys = set(before[-1].locks).intersection(*settled)
             counts = [(sample.at_ns, len(keys), len(sample.locks)) for sample in held]
             yield from _counted(PartKind.LOCK, ", ".join(sorted(keys)), counts, fault_ns)
+        if notified := tuple(at_ns for at_ns, count in self._notified if count):
+            yield ProgramPart(PartKind.NOTIFICATIONS, "", notified)
         yield from self._work.parts(self.since_ns, fault_ns, len(keys))
         for (kind, name), times in self._servers.used_ns.items():
             yield ProgramPart(kind, name, tuple(times))

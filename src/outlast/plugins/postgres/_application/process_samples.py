@@ -37,6 +37,7 @@ class SampledConnection(TypedDict):
     """
 
     inode: int
+    pid: int
     process: str
     executable: str
     peer: str
@@ -77,6 +78,7 @@ class _Tracked:
     waits_since_ns: int = 0
     deliveries: int = 0
     """The samples in which it received small messages, since it last sent anything. The first may be a slow reply."""
+    pid: int = 0
     owner: tuple[str, str] | None = None
     """The name and the executable of its process, once they have been looked up. They are "" if it is Outlast's."""
 
@@ -136,6 +138,7 @@ class _ProcessSampler:
         unowned = {inode: tracked for inode, tracked in self._tracked.items() if tracked.owner is None}
         for pid, process in sorted(processes.items()) if unowned else ():
             for inode in unowned.keys() & _socket_inodes(pid):
+                unowned[inode].pid = pid
                 unowned.pop(inode).owner = (process.label or _command_name(pid), process.executable)
                 if pid not in self._examined:
                     self._examined.add(pid)
@@ -155,6 +158,7 @@ class _ProcessSampler:
         process, executable = tracked.owner or ("", "")
         return SampledConnection(
             inode=found.inode,
+            pid=tracked.pid,
             process=process,
             executable=executable,
             peer=found.peer,
