@@ -48,3 +48,12 @@ def test_processes_of_one_name_must_all_work_unless_the_others_take_over(replies
     before = connections("app", 1, 5, pid=1) + connections("app", 1, 5, pid=2)
     after = connections("app", 1, replies, 12, pid=1) + connections("app", 1, 0, 12, pid=2)
     assert working_at_the_end(before, after)["workers", "app"] is is_back
+
+
+def test_one_burst_does_not_bring_dead_threads_back():
+    work = ProcessWork()
+    for sample in range(1, 61):
+        after = connections("app", 1, 500 if sample == 30 else 10, opened=12)
+        work.add({"at_ns": s(sample / 2), "connections": connections("app", 8, 10) if sample < 20 else after})
+    (part,) = [part for part in work.parts(0, s(10), 0) if part.kind == "connections"]
+    assert part.times_ns[-1] < s(12)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import groupby
+from operator import itemgetter
 from typing import Final
 
 from outlast.history._steady_state import PartKind, ProgramPart
@@ -121,8 +123,13 @@ def _at_full_strength(
         count for at_ns, count in zip(times, counts, strict=True) if fault_ns - SETTLED_NS < at_ns < fault_ns
     ]
     usual = min(settled, default=0)
-    return usual, {
-        at_ns
-        for at_ns, count, rate in zip(times, counts, rates, strict=True)
-        if count >= usual or rate >= least_rate * usual_rate
-    }
+    is_strong = [
+        count >= usual or rate >= least_rate * usual_rate for count, rate in zip(counts, rates, strict=True)
+    ]
+    # A burst, as when a backlog is worked off, shows in several samples in a row, so a stretch must be longer.
+    strong: set[int] = set()
+    for counts_as_strong, samples in groupby(zip(is_strong, times, strict=True), key=itemgetter(0)):
+        stretch = [at_ns for _, at_ns in samples]
+        if counts_as_strong and len(stretch) > _RATE_SAMPLES + 1:
+            strong.update(stretch)
+    return usual, strong

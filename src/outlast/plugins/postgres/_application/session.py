@@ -224,8 +224,12 @@ class ProgramSession:
         ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
         worked_ns = min([self._last_work_ns(ops), *urls_ns])
-        if not self._awaits_parts:
+        if not (self._awaits_parts and self._activity):
             return worked_ns
+        # A job that shares its process and its tables is not seen by itself, so let it come due after the fault.
+        fault_ns, interval_s = self._activity.fault_ns, self._settings.learn
+        if interval_s and at_ns < fault_ns + interval_s * NS_PER_S:
+            worked_ns = min(worked_ns, fault_ns)
         self._answers = [answer for answer in self._answers if answer[0] > at_ns - _CONFIRM_NS]
         self._answers.append((at_ns, worked_ns))
         return min(worked_ns for _, worked_ns in self._answers)
