@@ -72,7 +72,9 @@ _MERGE: Final = "merged with any other connect_args"
 _DJANGO: Final = "add this to settings.py, after DATABASES"
 _DJANGO_OPTIONS: Final = 'DATABASES["default"].setdefault("OPTIONS", {{}}).update(\n    {}\n)'
 _JDBC_URL: Final = "add this to the parameters of the JDBC URL"
-_NODE_POOL: Final = "add this to the options of new Pool()"
+_NODE_POOL: Final = (
+    "add this to the options of its new Pool() (Knex and Sequelize have other pools, which lack them)"
+)
 
 # asyncpg has no setting for TCP timeouts. Its command_timeout is not enough: the next call on the connection
 # waits until the dead host has confirmed the cancellation.
@@ -132,7 +134,7 @@ SETTINGS: Final[dict[str, dict[str, tuple[DriverSetting, ...]]]] = {
         "Django": (DriverSetting(_DJANGO, _DJANGO_OPTIONS.format(_LIBPQ_TIMEOUTS)),),
         "node-postgres": (
             DriverSetting(
-                f"{_NODE_POOL}, with a query_timeout above your slowest query",
+                f"choose a query_timeout above your slowest query, and {_NODE_POOL}",
                 "connectionTimeoutMillis: 2000, query_timeout: 4000,",
             ),
             DriverSetting(
