@@ -8,7 +8,7 @@ from outlast.plugins.postgres._application.process_work import ProcessWork
 
 def connections(process, count, replies, opened=0, pid=1):
     usual = {"process": process, "opened_ns": s(opened), "waits_since_ns": 0, "is_unanswered": False}
-    return [{**usual, "replies": replies, "pid": pid}] * count
+    return [{**usual, "replies": replies, "pid": pid, "inode": (pid, number)} for number in range(count)]
 
 
 def working_at_the_end(before, after, locks=0):
@@ -57,3 +57,11 @@ def test_one_burst_does_not_bring_dead_threads_back():
         work.add({"at_ns": s(sample / 2), "connections": connections("app", 8, 10) if sample < 20 else after})
     (part,) = [part for part in work.parts(0, s(10), 0) if part.kind == "connections"]
     assert part.times_ns[-1] < s(12)
+
+
+def test_a_pool_may_shrink_after_a_spike_that_ended_just_before_the_fault():
+    spike, calm = connections("app", 8, 10), connections("app", 8, 0)[1:] + connections("app", 1, 3)
+    work = ProcessWork()
+    for sample in range(1, 20):
+        work.add({"at_ns": s(sample / 2), "connections": spike if sample < 18 else calm})
+    assert [part.kind for part in work.parts(0, s(10), 0)] == ["queries"]

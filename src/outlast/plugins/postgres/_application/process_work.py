@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 from operator import itemgetter
 from typing import Final
@@ -15,6 +15,7 @@ from outlast.units import NS_PER_S
 
 SETTLED_NS: Final = 3 * NS_PER_S
 """The processes, listeners and locks that count are those that were there for this long before the fault."""
+_SECOND_SAMPLES: Final = 2
 _RATE_SAMPLES: Final = 4
 _LOGIN_NS: Final = 3 * NS_PER_S // 4
 """Replies in a connection's first sample may only show that a pool has logged in."""
@@ -28,16 +29,20 @@ class _ProcessUse:
 
     Attributes:
         connections: Those that were not waiting.
-        pids: The processes that got replies.
+        busy: The connections that got replies, each with its process.
         newest_ns: When the newest connection whose peer answers was opened.
         blocked_ns: The same among the connections that wait for a reply, as for a lock.
     """
 
     connections: int = 0
     replies: int = 0
-    pids: set[int] = field(default_factory=set)
+    busy: dict[int, int] = field(default_factory=dict)
     newest_ns: int = 0
     blocked_ns: int = 0
+
+    @property
+    def busy_processes(self) -> int:
+        return len(set(self.busy.values()))
 
 
 _Series = Sequence[tuple[int, _ProcessUse]]
@@ -58,7 +63,7 @@ class ProcessWork:
             is_logging_in = sample["at_ns"] < connection["opened_ns"] + _LOGIN_NS
             if connection["replies"] and not is_logging_in:
                 use.replies += connection["replies"]
-                use.pids.add(connection["pid"])
+                use.busy[connection["inode"]] = connection["pid"]
             if not connection["is_unanswered"]:
                 use.newest_ns = max(use.newest_ns, connection["opened_ns"])
                 if connection["waits_since_ns"]:
@@ -81,16 +86,9 @@ class ProcessWork:
             excused = replaced | idle
             working = {at_ns for at_ns, use in series if use.replies}
             yield ProgramPart(PartKind.QUERIES, name, tuple(sorted(working | excused)))
-            connections = [use.connections for _, use in series]
-            pids = [len(set[int]().union(*(use.pids for _, use in window))) for window in _windows(series)]
-            for kind, counts, least_rate in (
-                (PartKind.WORKERS, pids, _LEAST_RATE_OF_PROCESSES),
-                (PartKind.CONNECTIONS, connections, _LEAST_RATE_OF_CONNECTIONS),
-            ):
-                count, times = _at_full_strength(series, counts, least_rate, since_ns, fault_ns)
-                if count > 1:
-                    times |= excused if locks else set()
-                    yield ProgramPart(kind, name, tuple(sorted(times)), count)
+            for part in _strengths(name, series, since_ns, fault_ns):
+                times = {*part.times_ns, *excused} if locks else part.times_ns
+                yield replace(part, times_ns=tuple(sorted(times)))
 
 
 def _replaced(usual: set[str], connected: set[str], locks: int) -> set[str]:
@@ -99,37 +97,48 @@ def _replaced(usual: set[str], connected: set[str], locks: int) -> set[str]:
     return absent if len(absent) <= min(locks, len(connected - usual)) else set()
 
 
-def _windows(series: _Series) -> Iterator[_Series]:
-    """Yield each sample together with the few before it."""
-    for end in range(1, len(series) + 1):
-        yield series[max(0, end - _RATE_SAMPLES) : end]
+def _summed(series: _Series, samples: int) -> _Series:
+    """Return each sample with the replies and the busy connections of the few before it added."""
+    summed = []
+    for end, (at_ns, use) in enumerate(series, 1):
+        window = [use for _, use in series[max(0, end - samples) : end]]
+        busy = {inode: pid for use in window for inode, pid in use.busy.items()}
+        summed.append((at_ns, _ProcessUse(use.connections, sum(use.replies for use in window), busy)))
+    return summed
 
 
-def _at_full_strength(
-    series: _Series, counts: Sequence[int], least_rate: float, since_ns: int, fault_ns: int
-) -> tuple[int, set[int]]:
-    """Return the usual count of connections or busy processes, and the times that had that count or the usual rate.
+def _strengths(name: str, series: _Series, since_ns: int, fault_ns: int) -> Iterator[ProgramPart]:
+    """Yield the times at which processes of one name were as many as before, and had as many connections.
 
-    Either is enough: a pool that shrinks keeps its rate, and a busy machine keeps the count. Both fall when workers
-    die. The count is 0 for a process that pauses by itself.
+    The former rate of replies is enough too: a pool that shrinks keeps its rate, and a busy machine keeps the count.
+    Both fall when workers die. What counts as usual is the quietest second, so that a spike raises neither.
     """
-    times = [at_ns for at_ns, _ in series]
-    rates = [sum(use.replies for _, use in window) for window in _windows(series)]
-    before = [rate for at_ns, rate in zip(times, rates, strict=True) if since_ns < at_ns < fault_ns]
-    usual_rate = min(before[_RATE_SAMPLES + 1 :], default=0)
-    if not usual_rate:
-        return 0, set()
-    settled = [
-        count for at_ns, count in zip(times, counts, strict=True) if fault_ns - SETTLED_NS < at_ns < fault_ns
-    ]
-    usual = min(settled, default=0)
-    is_strong = [
-        count >= usual or rate >= least_rate * usual_rate for count, rate in zip(counts, rates, strict=True)
-    ]
-    # A burst, as when a backlog is worked off, shows in several samples in a row, so a stretch must be longer.
-    strong: set[int] = set()
-    for counts_as_strong, samples in groupby(zip(is_strong, times, strict=True), key=itemgetter(0)):
-        stretch = [at_ns for _, at_ns in samples]
-        if counts_as_strong and len(stretch) > _RATE_SAMPLES + 1:
-            strong.update(stretch)
-    return usual, strong
+    seconds = [(at_ns, use) for at_ns, use in _summed(series, _SECOND_SAMPLES) if since_ns < at_ns < fault_ns]
+    per_second = min((use.replies for _, use in seconds[_RATE_SAMPLES:]), default=0)
+    settled = [use for at_ns, use in seconds if at_ns > fault_ns - SETTLED_NS]
+    if not (per_second and settled):
+        return
+    usual_rate = per_second * _RATE_SAMPLES / _SECOND_SAMPLES
+    recent = _summed(series, _RATE_SAMPLES)
+    if (workers := min(use.busy_processes for use in settled)) > 1:
+        least_rate = _LEAST_RATE_OF_PROCESSES * usual_rate
+        strong = [
+            (at_ns, use.busy_processes >= workers or use.replies >= least_rate) for at_ns, use in recent
+        ]
+        yield ProgramPart(PartKind.WORKERS, name, _lasting(strong), workers)
+    if (connections := min(len(use.busy) for use in settled)) > 1:
+        least_rate = _LEAST_RATE_OF_CONNECTIONS * usual_rate
+        strong = [
+            (at_ns, use.connections >= connections or use.replies >= least_rate) for at_ns, use in recent
+        ]
+        yield ProgramPart(PartKind.CONNECTIONS, name, _lasting(strong), connections)
+
+
+def _lasting(samples: Sequence[tuple[int, bool]]) -> tuple[int, ...]:
+    """Return the times of the true samples, without stretches that one burst explains, as from a backlog."""
+    times: list[int] = []
+    for is_true, group in groupby(samples, key=itemgetter(1)):
+        stretch = [at_ns for at_ns, _ in group]
+        if is_true and len(stretch) > _RATE_SAMPLES + 1:
+            times += stretch
+    return tuple(times)
