@@ -25,6 +25,7 @@ from outlast.units import NS_PER_S
 
 _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S
+_RECENT_NS: Final = 120 * NS_PER_S
 _REFRESH_NS: Final = NS_PER_S // 4
 
 
@@ -108,7 +109,7 @@ class ActivityWatch:
         refreshed_ns, steady = self._steady
         if now_ns() > refreshed_ns + _REFRESH_NS:
             self._read()
-            rhythms = self._rhythms(self.fault_ns)
+            rhythms = self._rhythms(self.fault_ns, now_ns() - _RECENT_NS)
             steady = [(part.times_ns[-1], rhythm.slack_ns) for part, rhythm in rhythms]
             errors = self._new_errors(self.fault_ns, rhythms)
             steady += [(self.fault_ns, 0) for series in errors if series.over_ns > now_ns()]
@@ -131,8 +132,8 @@ class ActivityWatch:
             tuple(self._new_errors(fault_ns, rhythms)),
         )
 
-    def _rhythms(self, fault_ns: int) -> list[tuple[ProgramPart, Rhythm]]:
-        parts = self._parts(fault_ns)
+    def _rhythms(self, fault_ns: int, from_ns: int = 0) -> list[tuple[ProgramPart, Rhythm]]:
+        parts = self._parts(fault_ns, from_ns)
         return [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, self.since_ns, fault_ns))]
 
     def _new_errors(
@@ -146,7 +147,7 @@ class ActivityWatch:
         for series in self._errors.new_series(self.since_ns, fault_ns, pause_ns):
             yield replace(series, message=redacted_log(series.message, self._secrets))
 
-    def _parts(self, fault_ns: int) -> Iterator[ProgramPart]:
+    def _parts(self, fault_ns: int, from_ns: int = 0) -> Iterator[ProgramPart]:
         for name in sorted(self._connected):
             counts = [
                 (at_ns, running.get(name, 0), running.get(name, 0)) for at_ns, running in self._executables
@@ -165,7 +166,7 @@ class ActivityWatch:
             yield from _counted(PartKind.LOCK, ", ".join(sorted(keys)), counts, fault_ns)
         if notified := tuple(at_ns for at_ns, count in self._notified if count):
             yield ProgramPart(PartKind.NOTIFICATIONS, "", notified)
-        yield from self._work.parts(self.since_ns, fault_ns, len(keys))
+        yield from self._work.parts(self.since_ns, fault_ns, len(keys), from_ns)
         for (kind, name), times in self._servers.used_ns.items():
             yield ProgramPart(kind, name, tuple(times))
         for name, times in list(self._watch.work_ns.items()):

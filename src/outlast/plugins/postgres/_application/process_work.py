@@ -70,17 +70,19 @@ class ProcessWork:
                     use.blocked_ns = max(use.blocked_ns, connection["opened_ns"])
         self._samples.append((sample["at_ns"], dict(uses)))
 
-    def parts(self, since_ns: int, fault_ns: int, locks: int) -> Iterator[ProgramPart]:
+    def parts(self, since_ns: int, fault_ns: int, locks: int, from_ns: int = 0) -> Iterator[ProgramPart]:
         """Yield the queries of each name's processes, and their number and connections if several were busy.
 
         Args:
             locks: How many advisory locks the program held throughout.
+            from_ns: Leaves out the samples between the fault and this time, which keeps a long run cheap.
         """
-        settled = [set(uses) for at_ns, uses in self._samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
+        samples = [sample for sample in self._samples if not fault_ns <= sample[0] < from_ns]
+        settled = [set(uses) for at_ns, uses in samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
         usual = set.intersection(*settled) if settled else set()
-        for name in sorted({name for _, uses in self._samples for name in uses}):
-            series = [(at_ns, uses.get(name, _ProcessUse())) for at_ns, uses in self._samples]
-            replaced = {at_ns for at_ns, uses in self._samples if name in _replaced(usual, set(uses), locks)}
+        for name in sorted({name for _, uses in samples for name in uses}):
+            series = [(at_ns, uses.get(name, _ProcessUse())) for at_ns, uses in samples]
+            replaced = {at_ns for at_ns, uses in samples if name in _replaced(usual, set(uses), locks)}
             # A former leader may be idle after it has reconnected, or wait for the lock.
             idle = {at_ns for at_ns, use in series if (use.newest_ns if locks else use.blocked_ns) > fault_ns}
             excused = replaced | idle
