@@ -93,6 +93,10 @@ def test_the_downtime_is_that_of_the_last_part():
     assert "LISTEN on x" in finding.summary and "within 1 s" not in finding.summary
 
 
+def test_errors_that_come_and_go_after_the_recovery_are_not_downtime():
+    assert outage(run(errors(15, 24))).value == pytest.approx(5)
+
+
 def test_inserts_do_not_stand_in_for_deletes_from_the_same_table():
     history = run(jobs=BEFORE, changes=(("insert jobs",), ("delete jobs",)))
     assert "(deletes from jobs) never recovered" in outage(history).summary

@@ -21,6 +21,10 @@ def entry(message, statement="INSERT INTO orders\n\tVALUES (1)"):
         (entry("no slot", 'START_REPLICATION SLOT "db2" 0/3000000 TIMELINE 1'), False),
         (entry(READ_ONLY, "INSERT INTO\n\toutlast_connections SELECT 1"), False),
         (entry("deadlock detected"), False),
+        (
+            entry("sold out").replace("DETAIL:  More.", "CONTEXT:  PL/pgSQL function buy() line 3 at RAISE"),
+            False,
+        ),
         ("2026-01-01 00:00:00,000 ERROR: Error communicating with DCS\n", False),
     ],
 )
@@ -33,7 +37,7 @@ def test_a_series_is_an_error_that_the_steady_state_did_not_have(tmp_path):
     log.touch()
     for second in range(30):
         with log.open("a") as file:
-            file.write(entry(f'invalid input "{second}"'))
+            file.write(entry(f'relation "day_{second}" does not exist'))
             if second in (1, 12, 13, 14, 15, 25):
                 file.write(entry(READ_ONLY))
         errors.read("n1", [log], s(second))

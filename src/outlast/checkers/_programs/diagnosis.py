@@ -139,8 +139,8 @@ def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, end
             yield cause_in_program(record, "program-lost-listen", sentence)
         elif part.kind is PartKind.CONNECTIONS and not ended:
             sentence = (
-                f"The process {part.name} reopened only some of its {part.count} connections, and stayed below two "
-                "thirds of its rate of queries. Some of its threads or tasks never reconnected."
+                f"Only some of the {part.count} busy connections of {part.name} came back, with under two thirds of "
+                "the queries. Unless its load fell, some of its threads or tasks never reconnected."
             )
             yield cause_in_program(record, "program-never-reconnected", sentence)
 

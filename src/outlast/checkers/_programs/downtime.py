@@ -137,9 +137,11 @@ class ProgramOutage(Outage):
                 late.append((wait, self._with_period(history, overall, wait.since_ns, end_ns, ended=ended)))
         for series in repeated_errors(record, resumed_ns):
             # Errors that begin when the rest resumes show a part that has not worked since the outage began.
-            start_ns = min(series.since_ns, max(overall.start_ns, history.faults[0].started_ns))
-            start_ns = start_ns if series.since_ns < resumed_ns + MARGIN_NS else series.since_ns
-            ended = series.over_ns < history.end_ns
+            is_from_outage, ended = series.since_ns < resumed_ns + MARGIN_NS, series.over_ns < history.end_ns
+            if ended and not is_from_outage:
+                continue  # errors that came and went afterwards need not be due to the fault
+            outage_ns = max(overall.start_ns, history.faults[0].started_ns)
+            start_ns = min(series.since_ns, outage_ns) if is_from_outage else series.since_ns
             end_ns = min(series.until_ns, history.end_ns)
             late.append((series, self._with_period(history, overall, start_ns, end_ns, ended=ended)))
         if not late:

@@ -20,7 +20,8 @@ _READ_BYTES: Final = 256 << 10
 """A flood of errors repeats itself, so only the end of what a log has gained is read."""
 _MESSAGE_CHARS: Final = 200
 _LEEWAY_NS: Final = 2 * NS_PER_S
-_ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG):  (.*(?:\n\t.*)*)")
+_ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG|CONTEXT(?=:.* at RAISE)):  (.*(?:\n\t.*)*)")
+"""The entries that can end an error. One that the program's own function raises is thus not paired with a statement."""
 _VALUES: Final = re.compile(r'"[^"]*"|\d+')
 _NOT_THE_PROGRAMS: Final = re.compile(
     r"outlast|pgautofailover|repmgr|pg_catalog\.pg_\w*(slot|wal|promote)|TIMELINE_HISTORY"
@@ -29,6 +30,7 @@ _NOT_THE_PROGRAMS: Final = re.compile(
 """The statements of Outlast's probes, of managers and of standbys."""
 _DUE_TO_LOAD: Final = re.compile(
     r"violates|deadlock detected|could not serialize|could not obtain lock|canceling |current transaction is aborted"
+    r"|invalid input|out of range|division by zero|value too long"
 )
 """A sound program can begin to get these at any time, depending on its data and its timing."""
 

@@ -287,6 +287,8 @@ class ProgramSession:
             what += f". The extension {name} is missing: {extension_advice(name, self._cluster.spec)}"
         if re.search(r"PGPASSWORD|password must be a string|no password supplied", quoted):
             what += ". To pass the password, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
+        if re.search(r"SSL is not enabled|server does not support SSL", quoted):
+            what += ". The lab has no TLS, so add --set workload.command.env.PGSSLMODE=disable"
         if re.search(r"could not match \d+ port numbers", quoted):
             what += ". PGPORT lists a port for each node, so use $OUTLAST_PORT together with $OUTLAST_HOST"
         return ProgramNotStartedError(
