@@ -80,7 +80,8 @@ class ProgramCatalog:
         if not any("stored_ids" in load.params for load in self._workload.values()):
             yield UntestedItem(
                 "Whether a retry stores a row twice",
-                "add --set 'workload.command.stored_ids=SELECT id FROM your_table'",
+                "add --set 'workload.command.stored_ids=SELECT order_number FROM your_table', with a column that your "
+                "program fills, and not a serial one",
             )
 
     def _read_only_primary(self) -> ProgramFailure:
