@@ -128,8 +128,8 @@ def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, end
             yield cause_in_program(record, "program-never-reconnected", sentence)
         elif part.kind is PartKind.WORKERS and not ended:
             sentence = (
-                f"Of the {part.count} processes of {part.name} that kept querying before the fault, at least one "
-                "did not start again, and the others did not take over its work."
+                f"Only some of the {part.count} busy processes of {part.name} went on querying, at a lower total rate. "
+                "Unless the load fell, at least one never resumed its work."
             )
             yield cause_in_program(record, "program-never-reconnected", sentence)
         elif part.kind is PartKind.NOTIFICATIONS and len(parts) == 1:

@@ -27,6 +27,8 @@ _OLDER_RUNS_NS: Final = 10 * NS_PER_S
 """How far before the fault the steady state begins, in a run that has no record of that."""
 _STATISTICS_DELAY_NS: Final = 10 * NS_PER_S
 _CERTAIN_SECONDS: Final = 3
+_STEADY_LOAD_NS: Final = 8 * NS_PER_S
+"""A load that was seen for a shorter time may have been a spike at start-up."""
 _DENSE_EVENTS: Final = 8
 _OF_A_PROCESS: Final = (PartKind.WORKERS, PartKind.CONNECTIONS)
 _SILENCING: Final = ("host_power_off", "host_frozen", "power_loss", "net_blackhole")
@@ -79,6 +81,8 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     slack_ns = pause_ns if part.count or len(before) >= _DENSE_EVENTS else 2 * pause_ns
     if part.kind is PartKind.READS:
         slack_ns += _STATISTICS_DELAY_NS
+    if part.kind in _OF_A_PROCESS:
+        return Rhythm(pause_ns, slack_ns, before[-1] - before[0] >= _STEADY_LOAD_NS)
     seconds = len({(at_ns - before[0] + NS_PER_S // 10) // NS_PER_S for at_ns in before})
     # Work that is overdue may be dying down, as the reads for a cache do.
     is_overdue = fault_ns - before[-1] > pause_ns + NS_PER_S // 2
