@@ -6,6 +6,7 @@ import base64
 import contextlib
 import fcntl
 import hashlib
+import json
 import os
 import shutil
 import subprocess
@@ -123,6 +124,22 @@ class KafkaCluster:
             what = f"the Kafka broker in {broker.folder}"
             wait_for(what, lambda broker=broker: self._lists_all(broker), timeout_s, pause_s=0.1)
 
+    def active_controller(self) -> KafkaBroker:
+        """Return the leader of the KRaft quorum, once all brokers agree on it. Metadata responses do not name it."""
+
+        def agreed() -> KafkaBroker | None:
+            states = [node.folder / "data/__cluster_metadata-0/quorum-state" for node in self.nodes.values()]
+            leaders = {json.loads(state.read_text())["leaderId"] for state in states}
+            return self.nodes.get(leaders.pop()) if len(leaders) == 1 else None
+
+        controller: KafkaBroker = wait_for("Kafka's active controller", agreed)
+        return controller
+
+    def kill(self) -> None:
+        """Kill all brokers."""
+        for broker in self.nodes.values():
+            broker.kill()
+
     def _lists_all(self, broker: KafkaBroker) -> bool:
         for node in self.nodes.values():
             if node.process is not None and node.process.poll() is not None:
@@ -186,5 +203,4 @@ def kafka_cluster(
         cluster.start()
         yield cluster
     finally:
-        for broker in cluster.nodes.values():
-            broker.kill()
+        cluster.kill()

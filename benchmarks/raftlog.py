@@ -1,4 +1,4 @@
-"""``bench raftlog``: raftlog beside etcd and, where it is installed, NATS JetStream; and what only raftlog does.
+"""``bench raftlog``: raftlog beside etcd, and beside Kafka and NATS JetStream where they can run; and on its own.
 
 All clusters have three nodes on loopback, the same disk, fsync on, and clients as equal as can be
 (raftlog_clients.py); the throughput cases are interleaved, five rounds, and the median is told.
@@ -26,6 +26,7 @@ import uvloop
 from benchmarks.case import Case
 from benchmarks.raftlog_clients import EntryEachLoad, EtcdLoad, Load, RaftlogLoad, run_load
 from benchmarks.raftlog_idle import idle_clients
+from benchmarks.raftlog_kafka import beside_kafka
 from benchmarks.raftlog_nats import NatsLoad, find_nats, nats_cluster
 from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, sustained, ten_million
 from outlast.errors import UnavailableError
@@ -311,11 +312,12 @@ BENCHES: dict[str, Callable[[Path], list[Case]]] = {
     "snapshots": snapshots,
     "idle-clients": idle_clients,
     "ten-million": ten_million,
+    "kafka": beside_kafka,
 }
 
 
 def cases(names: list[str] | None = None, place: Path | None = None) -> list[Case]:
-    """Run the named benches, or all, which takes about eight minutes. place: a folder with 10 GB on a real disk."""
+    """Run the named benches, or all, which takes about twelve minutes. place: a folder with 20 GB on a real disk."""
     measured: list[Case] = []
     for name in names or BENCHES:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=place or Path.cwd()) as folder:

@@ -6,7 +6,7 @@ import contextlib
 import os
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -39,11 +39,11 @@ def make_topic(cluster: LocalCluster, name: str, partitions: int = 1) -> None:
 def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
     """What one real client (librdkafka) gets: messages of 256 bytes a second, produce p99, and fetch p50."""
     with raftlog_cluster(folder) as cluster:
-        _, p99 = _produce_paced(cluster, seconds, 22_000)
-        rate, _ = _produce_paced(cluster, seconds, None)
+        _, p99 = produce_paced(_client(cluster, 2), "bench", seconds, 22_000)
+        rate, _ = produce_paced(_client(cluster, 2), "bench", seconds, None)
         fetch = _fetch_latency(cluster)
         make_topic(cluster, "batched")
-        batched = _produce_batched(cluster, "batched", 1_000_000)
+        batched = produce_batched(_client(cluster, 20), "batched", 1_000_000)
         fetched = _fetch_all(cluster, "batched", 1_000_000)
     disk = _disk_bytes_per_s(folder / "probe") / (256 * _COPIES)
     return [
@@ -64,7 +64,7 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
 def sustained(folder: Path) -> list[Case]:
     """Produce p99 at 20 MB a second, for so long that a snapshot has more than 100 MB of messages to sync."""
     with raftlog_cluster(folder) as cluster:
-        _, p99 = _produce_paced(cluster, 10.0, 8_000, 2_500)
+        _, p99 = produce_paced(_client(cluster, 2), "bench", 10.0, 8_000, 2_500)
     return [Case("kafka-client-20mb-p99", p99, "ms")]
 
 
@@ -79,14 +79,34 @@ def _disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
     return mib * len(block) / (time.perf_counter() - start)
 
 
-def _produce_paced(
-    cluster: LocalCluster, seconds: float, rate: float | None, message_bytes: int = 256
+def _client(cluster: LocalCluster, linger_ms: int) -> dict[str, Any]:
+    return {"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": linger_ms}
+
+
+def connected_producer(config: Mapping[str, Any], topic: str) -> Producer:
+    """Return a producer that has stored a message already, so that finding the leader is not timed."""
+    producer = Producer(dict(config))
+    produce_and_wait(producer, topic)
+    return producer
+
+
+def produce_and_wait(producer: Producer, topic: str) -> float:
+    """Produce a message of 256 bytes, and return the seconds until it was acknowledged."""
+    errors: list[object] = []
+    start = time.perf_counter()
+    producer.produce(topic, b"x" * 256, partition=0, on_delivery=lambda error, _: errors.append(error))
+    producer.flush(60)
+    if errors != [None]:
+        raise RuntimeError(f"a message to {topic} was not acknowledged: {errors or 'timed out'}")
+    return time.perf_counter() - start
+
+
+def produce_paced(
+    config: Mapping[str, Any], topic: str, seconds: float, rate: float | None, message_bytes: int = 256
 ) -> tuple[float, float]:
     """Produce at a rate, or as fast as it goes; return the acknowledged messages a second, and their p99 in ms."""
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 2})
+    producer = connected_producer(config, topic)
     message = b"x" * message_bytes
-    producer.produce("bench", message, partition=0)
-    producer.flush(30)  # finding the leader takes up to 0.1 s, which would be the p99 of so short a run
     latencies: list[float] = []
     sent, start = 0, time.perf_counter()
     while (now := time.perf_counter() - start) < seconds:
@@ -101,13 +121,14 @@ def _produce_paced(
 
             while True:
                 try:
-                    producer.produce("bench", message, partition=0, on_delivery=delivered)
+                    producer.produce(topic, message, partition=0, on_delivery=delivered)
                     break
                 except BufferError:
                     producer.poll(0.01)
         sent += due
         producer.poll(0.001 if rate else 0)
-    producer.flush(30)
+    if producer.flush(30):
+        raise RuntimeError("not all messages were acknowledged")
     elapsed = time.perf_counter() - start
     return len(latencies) / elapsed, sorted(latencies)[int(len(latencies) * 0.99)] * 1000
 
@@ -135,25 +156,20 @@ def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:
     return statistics.median(latencies[20:])
 
 
-def _produce_batched(cluster: LocalCluster, topic: str, messages: int) -> float:
+def produce_batched(config: Mapping[str, Any], topic: str, messages: int, partitions: int = 1) -> float:
     """Produce in large batches, hearing only of failures; return messages a second."""
     failures: list[object] = []
-    producer = Producer(
-        {
-            "bootstrap.servers": cluster.bootstrap,
-            "acks": "all",
-            "linger.ms": 20,
-            "delivery.report.only.error": True,
-            "on_delivery": lambda error, _message: failures.append(error),
-        }
-    )
-    producer.list_topics(topic, 10)
+    reports = {"delivery.report.only.error": True, "on_delivery": lambda error, _: failures.append(error)}
+    producer = Producer({**config, **reports})
     message = b"x" * 256
+    for partition in range(partitions):  # finding the leaders is not timed
+        producer.produce(topic, message, partition=partition)
+    producer.flush(60)
     start = time.perf_counter()
-    for _ in range(messages):
+    for number in range(messages):
         while True:
             try:
-                producer.produce(topic, message, partition=0)
+                producer.produce(topic, message, partition=number % partitions)
                 break
             except BufferError:
                 producer.poll(0.005)
@@ -183,10 +199,10 @@ def _fetch_all(cluster: LocalCluster, topic: str, messages: int) -> float:
 def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
     """The leader's memory after all messages beside that after a tenth; from SIGKILL until a follower has all again."""
     with raftlog_cluster(folder) as cluster:
-        _produce_batched(cluster, "bench", messages // 10)
+        produce_batched(_client(cluster, 20), "bench", messages // 10)
         leader = cluster.leader()
         early_mib = leader.resident_mib()
-        _produce_batched(cluster, "bench", messages - messages // 10)
+        produce_batched(_client(cluster, 20), "bench", messages - messages // 10)
         late_mib = leader.resident_mib()
         cluster.wait_equal(60)
         follower = cluster.followers()[0]

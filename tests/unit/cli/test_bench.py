@@ -46,3 +46,12 @@ def test_a_bench_calls_outlast_with_arguments_that_it_takes(name: str) -> None:
         except TypeError as error:
             wrong.append(f"line {call.lineno}: {call.func.id}: {error}")
     assert wrong == []
+
+
+def test_without_java_the_comparison_reports_that_it_skipped_kafka(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    assert run(["bench", "raftlog-kafka"]) == 0
+    assert "skipped Kafka. Kafka needs Java and Maven; not found: java, mvn" in capsys.readouterr().err

@@ -45,6 +45,7 @@ BENCHES: Final = (
     "outage",
     "pgaf",
     "raftlog",
+    "raftlog-kafka",
     "raftlog-shards",
     "recorder",
     "report",
@@ -65,7 +66,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
 
     NAME: application, assess, assess-program, bringup, campaign, check, commands, dask-workers, destroy, drill,
     failover, faults, healthcare, idle, kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog,
-    raftlog-shards, recorder, report, review, search, simulation, soak or tls.
+    raftlog-kafka, raftlog-shards, recorder, report, review, search, simulation, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")
