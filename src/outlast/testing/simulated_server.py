@@ -144,6 +144,7 @@ ANSWERS: Final[tuple[tuple[str, Answer], ...]] = (
     ("pg_promote", lambda server, _: server.promote()),
     ("pg_stat_wal_receiver", lambda server, _: [(pid,) for pid in server.host.pids_of("walreceiver")]),
     ("pg_cancel_backend", lambda _server, _: [(True,)] * 5),
+    ("wait_event = 'SyncRep'", lambda _server, _: [(1,)]),
     ("repeat('x'", lambda server, _: server.grow()),
 )
 

@@ -48,6 +48,9 @@ class ScriptedPlace:
     def untested(self, _spec):
         return ()
 
+    def review(self, spec):
+        return system(spec.system)._review(spec)
+
     def replay(self, failure, _seed):
         return f"again {failure}"
 

@@ -26,18 +26,19 @@ from outlast.hosts.base import Lab
 from outlast.hosts.certificates import HOST_PEM, POSTGRES_PEM, Authority
 from outlast.plugins._stack.faults import RunCommand
 from outlast.plugins._stack.service_faults import HostShutdown, ServiceStop
-from outlast.plugins.kubernetes.pod_faults import PodFault
+from outlast.plugins.kubernetes._faults.base import KubernetesFault
 from outlast.testing.simulated_cluster import BALLAST, SimulatedCluster, Steps
 
 STEPS_MAX = 500
 # A user's command has nothing to undo.
 # The faults of units need sealed hosts: drills/test_services.py.
-# An upgrade is not undone; drills/test_upgrades.py cuts a real one short. Pods: kubernetes/test_killed.py.
+# An upgrade is not undone; drills/test_upgrades.py cuts a real one short.
+# The faults in Kubernetes need its API server: kubernetes/test_killed.py and test_cloudnative_assess.py.
 UNDONE = [
     fault
     for fault in faults()
     if fault.mechanism is not Mechanism.UPGRADE
-    and not isinstance(fault, PodFault | RunCommand | HostShutdown | ServiceStop)
+    and not isinstance(fault, KubernetesFault | RunCommand | HostShutdown | ServiceStop)
 ]
 every_fault = pytest.mark.parametrize("fault", UNDONE, ids=lambda fault: fault.name)
 Work = Callable[[Any], Coroutine[Any, Any, Any]]

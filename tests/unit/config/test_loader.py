@@ -41,7 +41,7 @@ def test_an_unknown_name_lists_the_presets(name):
     with pytest.raises(ConfigError) as caught:
         load_cluster(name)
     if name:
-        assert "presets: etcd, patroni, patroni-3dcs" in (caught.value.hint or "")
+        assert "presets: etcd, managed, patroni, patroni-3dcs" in (caught.value.hint or "")
 
 
 def test_an_unknown_name_is_answered_with_the_closest_one():
