@@ -21,6 +21,7 @@ VALID = {
     "api_versions": {"client_software_name": "test", "client_software_version": "1"},
     "create_partitions": {"assignments": None},
     "create_topics": {"num_partitions": -1, "replication_factor": -1, "assignments": ()},
+    "metadata": {"name": ""},
 }
 """Defaults for the fields whose emptiest value is an error."""
 

@@ -1,7 +1,7 @@
 """The Kafka APIs that raftlog supports, and their versions.
 
-Flexible versions (those with tagged fields) are supported only where they add something, because clients
-negotiate any version. docs/systems/raftlog.md lists the clients that are known to work.
+Flexible versions (those with tagged fields) are supported only where they add something, or where a client
+sends them without negotiating. docs/systems/raftlog.md lists the clients that are known to work.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ async def answer(broker: KafkaBroker, api: Api, version: int, data: bytes, at: i
         # librdkafka encodes "all topics" as four zero bytes instead of one, and Kafka tolerates that.
         # https://github.com/confluentinc/librdkafka/issues/5049
         at += 3
-    request = await SlicedReader(data, at + tagged, turns).read(kind)
+    request = await SlicedReader(data, at, turns).read(kind, in_header=tagged)
     assert api.handle is not None
     # An ApiVersions response has no tagged fields in its header, because clients must read it before they
     # know the supported versions.
@@ -91,7 +91,7 @@ APIS: Final[dict[int, Api]] = {
     0: Api("produce", (0, 8), None),
     1: Api("fetch", (4, 11), None),
     2: Api("list_offsets", (1, 7), offset_requests.list_offsets),
-    3: Api("metadata", (1, 9), metadata_requests.metadata),
+    3: Api("metadata", (1, 10), metadata_requests.metadata),
     8: Api("offset_commit", (2, 7), group_requests.offset_commit),
     9: Api("offset_fetch", (1, 7), group_requests.offset_fetch),
     10: Api("find_coordinator", (0, 2), coordinator_requests.find_coordinator),

@@ -50,6 +50,8 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
             name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())
         ]
         errors = {}
+    elif any(topic.name is None or getattr(topic, "topic_id", None) for topic in request.topics):
+        return _refuse_topic_ids(request, types)
     else:
         names = list(dict.fromkeys(topic.name.encode() for topic in request.topics))
         auto_create = broker.auto_create_topics and getattr(request, "allow_auto_topic_creation", True)
@@ -76,6 +78,26 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
         cluster_authorized_operations=_cluster_operations()
         if getattr(request, "include_cluster_authorized_operations", False)
         else _NOT_ASKED,
+    )
+
+
+def _refuse_topic_ids(request: Any, types: ModuleType) -> Any:
+    """Refuse a request that has a topic ID or lacks a name. Kafka too accepts IDs only from version 12."""
+    return make(
+        types.MetadataResponse,
+        throttle_time=NO_THROTTLE,
+        brokers=(),
+        cluster_id=None,
+        topics=(
+            make(
+                types.MetadataResponseTopic,
+                error_code=code("INVALID_REQUEST"),
+                name=topic.name or "",
+                topic_id=topic.topic_id,
+                partitions=(),
+            )
+            for topic in request.topics
+        ),
     )
 
 
@@ -189,6 +211,7 @@ def _describe_topic(
         types.MetadataResponseTopic,
         error_code=code(error),
         name=name.decode(),
+        topic_id=None,  # This is sent as the zero ID, which means that the topic has none.
         is_internal=topic is None and is_authorized and name in INTERNAL_TOPICS,
         partitions=map(describe, range(topic.count if topic else 0)),
         topic_authorized_operations=_topic_operations(name)

@@ -30,7 +30,7 @@ class Schema(NamedTuple):
         request: The request class.
         types: The module that contains the response classes.
         tagged: Whether this version has tagged fields (KIP-482), in which case its headers have them too.
-            raftlog uses none, so it treats each header's list of them as a single zero byte.
+            raftlog skips those of a request, and writes none.
     """
 
     request: Any
@@ -87,7 +87,7 @@ async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) ->
     except KioIndexError:
         return code("UNSUPPORTED_VERSION").to_bytes(2, "big")
     tagged = request.__flexible__
-    asked = await SlicedReader(data, at + tagged, turns, _REFUSED_ELEMENTS_MAX).read(request)
+    asked = await SlicedReader(data, at, turns, _REFUSED_ELEMENTS_MAX).read(request, in_header=tagged)
     return b"\0" * tagged + packed(refused(response, asked))
 
 

@@ -78,7 +78,7 @@ class SlicedReader:
     """Decodes one request from ``data``.
 
     Args:
-        at: The position at which the request's body starts.
+        at: The position at which to start reading.
         elements_max: The limit on the elements of all its lists together.
     """
 
@@ -86,9 +86,15 @@ class SlicedReader:
         self._data, self._at, self._turns = memoryview(data), at, turns
         self._elements, self._elements_max = 0, elements_max
 
-    async def read(self, kind: Any) -> Any:
-        """Decode a request of the class ``kind``. Raises ProtocolError."""
+    async def read(self, kind: Any, *, in_header: bool = False) -> Any:
+        """Decode a request of the class ``kind``. Raises ProtocolError.
+
+        Args:
+            in_header: Whether the header's tagged fields come before the body.
+        """
         try:
+            if in_header:
+                self._skip_tagged_fields()
             return await self._entity(kind)
         except (ProtocolError, MemoryError):
             raise
@@ -121,11 +127,15 @@ class SlicedReader:
                 values[name] = self._next(read)
                 if values[name] is None and element and not is_nullable:
                     raise ProtocolError(f"a request's list {name} must not be null")
-        for _ in range(self._count(self._next(readers.read_unsigned_varint)) if kind.__flexible__ else 0):
+        if kind.__flexible__:
+            self._skip_tagged_fields()
+        return kind(**values)
+
+    def _skip_tagged_fields(self) -> None:
+        for _ in range(self._count(self._next(readers.read_unsigned_varint))):
             self._next(readers.read_unsigned_varint)
             size = self._next(readers.read_unsigned_varint)
             self._at += size
-        return kind(**values)
 
 
 async def packed_in_turns(response: Any, turns: Turns) -> bytes:

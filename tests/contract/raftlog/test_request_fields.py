@@ -22,6 +22,7 @@ from kafka_fields import (
     transactions,
 )
 from kafka_fields.case import REQUESTS, FieldCase, KafkaSession, advertised_versions, fields_of
+from kafka_requests import connect, found, receive, request
 
 from raftlog.kafka.apis import APIS
 from raftlog.testing.local_cluster import LocalCluster
@@ -72,3 +73,12 @@ def test_every_field_of_every_advertised_version_has_a_case(key: int) -> None:
         covered = {field for case in cases for field in case.fields.split()}
         assert cases, f"version {version} has no case"
         assert fields_of(api, version) - covered == set(), f"version {version}"
+
+
+def test_an_unknown_tagged_field_in_a_header_is_skipped(cluster: LocalCluster) -> None:
+    plain = request("metadata", name="tagged")
+    client_id_end, tagged_fields = 14, b"\x01\x07\x03abc"  # one field, with the tag 7 and three bytes
+    body = plain[4:client_id_end] + tagged_fields + plain[client_id_end + 1 :]
+    with connect(cluster.leader().kafka) as connection:
+        connection.sendall(len(body).to_bytes(4) + body)
+        assert found(receive(connection, plain), "name") == ["tagged"]

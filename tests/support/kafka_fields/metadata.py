@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from uuid import uuid4
+
 from kafka_fields.case import FieldCase, KafkaSession, error_name
-from kafka_fields.topics import BAD_NAME, NAME, OK, UNKNOWN, Observe, codes, described
+from kafka_fields.topics import BAD_NAME, INVALID, NAME, OK, UNKNOWN, Observe, codes, described
 
 
 def listed(kafka: KafkaSession) -> object:
@@ -49,6 +51,20 @@ def cluster_operations(kafka: KafkaSession) -> object:
     return [answer.authorized_operations for answer in answers]
 
 
+def topic_id(kafka: KafkaSession) -> object:
+    return described(kafka, kafka.new_topic()).topic_id
+
+
+def with_an_id(kafka: KafkaSession) -> object:
+    topics = [{"name": kafka.new_topic()}, {"name": kafka.new_topic(), "topic_id": uuid4()}]
+    return codes(kafka.send("Metadata", topics=topics).topics)
+
+
+def without_a_name(kafka: KafkaSession) -> object:
+    return codes(kafka.send("Metadata", topics=[{"name": None}]).topics)
+
+
+TOPIC_ID = "topics.topic_id"
 AUTO = "allow_auto_topic_creation"
 METADATA: list[tuple[str, str, Observe, object]] = [
     (NAME, "null, empty and repeated names", listed, (True, [], True)),
@@ -58,6 +74,9 @@ METADATA: list[tuple[str, str, Observe, object]] = [
     (NAME, "an internal topic", asking("__consumer_offsets", auto_create=True), (UNKNOWN, 0, True)),
     (NAME, "colliding names", auto_create_colliding, [OK, BAD_NAME]),
     (NAME, "all replicas are in sync", replicas_on_each_node, [(True, [1, 2, 3], [1, 2, 3])] * 2),
+    (TOPIC_ID, "a topic has no ID", topic_id, None),
+    (TOPIC_ID, "an ID fails the whole request", with_an_id, [INVALID, INVALID]),
+    (TOPIC_ID, "a null name", without_a_name, [INVALID]),
     (AUTO, "no topic is created", asking(auto_create=False), (UNKNOWN, 0, False)),
     (AUTO, "a follower creates none", asking(auto_create=False, on_follower=True), (UNKNOWN, 0, False)),
     (
