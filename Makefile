@@ -46,7 +46,7 @@ QUICK := tests/smoke
 MAIN  := tests/main_jobs tests/sim tests/oracle tests/packaging tests/contract/released \
   $(patsubst %,tests/drills/test_%.py,application assess_program as_written attached clock_steps truth) \
   $(patsubst %,tests/e2e/test_%.py,balancers manual nothing_left own_data pytest_django secrets_in_settings) \
-  $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page programs/test_grafana_schema raftlog/test_clients) \
+  $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page programs/test_grafana_schema raftlog/test_clients raftlog/test_java_client) \
   $(patsubst %,tests/contract/%.py,test_assess_program_options test_postgres_parsers programs/test_haproxy_parser programs/test_keepalived_syntax programs/test_pgbouncer_syntax)
 APART := tests/proof tests/kubernetes tests/real tests/__pycache__
 EVERY := $(filter-out $(APART),$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))

@@ -16,7 +16,7 @@ etcd-server etcd-client redis-server redis-sentinel
 prometheus prometheus-alertmanager prometheus-postgres-exporter
 openssh-server openssh-client nftables patroni python3-etcd
 chromium kcat mmdebstrap gcc libc6-dev
-libpq-dev default-jdk-headless libpostgresql-jdbc-java libhikaricp-java
+libpq-dev default-jdk-headless maven libpostgresql-jdbc-java libhikaricp-java
 golang-go golang-github-jackc-pgx-v4-dev golang-github-lib-pq-dev
 ${MORE_PACKAGES:-}
 "

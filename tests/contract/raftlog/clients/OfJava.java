@@ -1,4 +1,4 @@
-// Kafka's own client with its default settings: produce|consume|transact|read-committed BOOTSTRAP TOPIC [GROUP]
+// Kafka's own client with its default settings: produce|consume|transact|read-committed|hold BOOTSTRAP TOPIC [GROUP]
 
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
@@ -7,12 +7,18 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
+import org.apache.kafka.clients.admin.NewPartitions;
+import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -24,6 +30,7 @@ public class OfJava {
     switch (arguments[0]) {
       case "produce" -> produce(settings, arguments[2]);
       case "transact" -> transact(settings, arguments[2], arguments[3]);
+      case "hold" -> hold(settings, arguments[2], arguments[3]);
       default -> {
         if (arguments[0].equals("read-committed")) settings.put("isolation.level", "read_committed");
         consume(settings, arguments[2], arguments[3]);
@@ -70,6 +77,31 @@ public class OfJava {
         if (value.equals("aborted")) producer.abortTransaction();
         else producer.commitTransaction();
       }
+    }
+  }
+
+  private static void hold(Map<String, Object> settings, String topic, String group) throws Exception {
+    String held = topic + "-held", deleted = topic + "-deleted";
+    var transactional = new HashMap<>(settings);
+    transactional.put("transactional.id", held);
+    try (var admin = Admin.create(settings);
+        var producer = new KafkaProducer<>(transactional, new StringSerializer(), new StringSerializer())) {
+      admin.createTopics(List.of(new NewTopic(held, 1, (short) 3), new NewTopic(deleted, 1, (short) 3))).all().get();
+      producer.initTransactions();
+      producer.beginTransaction();
+      producer.send(new ProducerRecord<>(held, "before")).get();
+      System.out.println("open");
+      System.in.read();
+
+      producer.send(new ProducerRecord<>(held, "after"));
+      producer.commitTransaction();
+      admin.createPartitions(Map.of(held, NewPartitions.increaseTo(2))).all().get();
+      admin.deleteTopics(List.of(deleted)).all().get();
+      var change = new AlterConfigOp(new ConfigEntry("retention.ms", "3600000"), AlterConfigOp.OpType.SET);
+      var resource = new ConfigResource(ConfigResource.Type.TOPIC, held);
+      admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all().get();
+      var described = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
+      System.out.println(described.isSimpleConsumerGroup() ? "simple" : "consumer");
     }
   }
 }
