@@ -1,6 +1,6 @@
 """``bench raftlog-kafka``: three raftlog nodes beside three Kafka brokers. It is also a part of ``bench raftlog``.
 
-Both clusters get the same client, which is librdkafka with acks=all and idempotence. Every topic has three replicas,
+Both clusters get the same client, which is librdkafka with acks=all. Every topic has three replicas,
 of which two must be in sync. Kafka is measured with its defaults, which acknowledge a message before it is on disk,
 and with flush.messages=1, which makes every replica sync each write, as raftlog does.
 """
@@ -48,6 +48,9 @@ UNITS = {
     "one-at-a-time-p99": "ms",
 }
 """The figures of one round."""
+FULL_BATCHES = {"linger.ms": 20, "enable.idempotence": False}
+"""Client settings for throughput. With idempotence, librdkafka spins while its five requests are unanswered, which
+takes a core from the servers."""
 EAGER_CLIENT = {
     "topic.metadata.refresh.interval.ms": 100,
     "reconnect.backoff.max.ms": 100,
@@ -192,10 +195,10 @@ def _round(contender: Contender, effort: Effort) -> dict[str, float]:
     os.sync()
     single_rate, single_p99 = _one_at_a_time(contender, effort.seconds)
     before_s = _cpu_s(contender.cluster)
-    batched = produce_batched(client, topic, effort.messages)
+    batched = produce_batched({**client, **FULL_BATCHES}, topic, effort.messages)
     cpu_us = (_cpu_s(contender.cluster) - before_s) / effort.messages * 1e6
     os.sync()
-    wide = produce_batched(client, contender.wide_topic, effort.messages, PARTITIONS)
+    wide = produce_batched({**client, **FULL_BATCHES}, contender.wide_topic, effort.messages, PARTITIONS)
     os.sync()
     return dict(zip(UNITS, (batched, cpu_us, wide, paced_p99, single_rate, single_p99), strict=True))
 
