@@ -73,8 +73,7 @@ async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: Module
     denied = broker.transactions.refusal(CALLER.get().user, name.encode())
     asked: dict[str, dict[int, None]] = {}
     for topic in request.v3_and_below_topics:
-        if topic.partitions:
-            asked.setdefault(topic.name, {}).update(dict.fromkeys(topic.partitions))
+        asked.setdefault(topic.name, {}).update(dict.fromkeys(topic.partitions))
     errors = {
         (topic, number): denied
         or topic_denied("write", topic)

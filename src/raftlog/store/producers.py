@@ -43,12 +43,12 @@ class Producers:
             # The producer may have been evicted, so any sequence number is accepted (KIP-360). See
             # ProduceService.in_sequence() for an exception.
             return None
+        if batch.epoch < known[-1][0]:
+            return Outcome("INVALID_PRODUCER_EPOCH")
         for epoch, first, last, offset in known:
             if (epoch, first, last) == (batch.epoch, batch.sequence, batch.sequence + batch.records - 1):
                 return Outcome("", offset)
         epoch, _, last, _ = known[-1]
-        if batch.epoch < epoch:
-            return Outcome("INVALID_PRODUCER_EPOCH")
         expected = 0 if batch.epoch > epoch else (last + 1) & 0x7FFFFFFF
         return None if batch.sequence == expected else Outcome("OUT_OF_ORDER_SEQUENCE_NUMBER")
 

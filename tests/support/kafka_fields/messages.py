@@ -144,7 +144,7 @@ def sequences(kafka: KafkaSession) -> object:
     topic = kafka.new_topic()
     answers = [
         produce(kafka, topic, altered(TWO, producer_id=7, producer_epoch=epoch, base_sequence=sequence))
-        for epoch, sequence in ((1, 0), (1, 2), (1, 0), (1, 5), (0, 4))
+        for epoch, sequence in ((1, 0), (1, 2), (1, 0), (1, 5), (0, 4), (2, 0), (1, 2))
     ]
     return [error_name(one.error_code) if one.error_code else one.base_offset for one in answers]
 
@@ -304,7 +304,7 @@ CASES = [
         RECORDS,
         "sequence numbers and epochs are checked",
         sequences,
-        [0, 2, 0, "OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_PRODUCER_EPOCH"],
+        [0, 2, 0, "OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_PRODUCER_EPOCH", 4, "INVALID_PRODUCER_EPOCH"],
         SERVED,
     ),
     FieldCase(

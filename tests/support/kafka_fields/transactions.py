@@ -226,7 +226,7 @@ ADD_PARTITIONS = [
         TOPICS,
         "a transaction begins, and each partition is answered once",
         on_new(lambda one: (one.add_lists([(one.topic, [0, 0]), ("x", []), (one.topic, [1, 0])]), one.end())),
-        ([[(0, "NONE"), (1, "NONE")]], "NONE"),
+        ([[(0, "NONE"), (1, "NONE")], []], "NONE"),
     ),
     FieldCase(
         "AddPartitionsToTxn",
