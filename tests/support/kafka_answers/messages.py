@@ -142,7 +142,7 @@ def idempotence(pair: BrokerPair) -> None:
             usual,
             usual._replace(base_sequence=sequence + 1),
             usual._replace(base_sequence=-1),
-            usual._replace(producer_epoch=epoch - 1),
+            usual._replace(producer_epoch=max(0, epoch - 1)),
             usual._replace(producer_epoch=epoch + 1),
             usual._replace(producer_epoch=epoch + 1, base_sequence=0),
         )
