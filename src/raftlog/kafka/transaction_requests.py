@@ -125,6 +125,8 @@ async def txn_offset_commit(broker: KafkaBroker, request: Any, types: ModuleType
     offsets, errors = ({}, {}) if error else offsets_to_commit(broker, request)
     if offsets:
         error = await _commit_offsets(broker, request, offsets)
+    if error:  # As in Kafka, an error of the transaction or the group comes before one of the metadata.
+        errors = {place: own for place, own in errors.items() if own != "OFFSET_METADATA_TOO_LARGE"}
     topics = tuple(
         make(
             types.TxnOffsetCommitResponseTopic,

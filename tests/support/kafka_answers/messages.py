@@ -98,7 +98,11 @@ def list_offsets(pair: BrokerPair, *timestamps: int) -> None:
 
 
 def _search(pair: BrokerPair) -> None:
-    list_offsets(pair, -3, pair.pick(0, -9), _RECENT_MS + pair.random.randrange(110), _RECENT_MS + 90)
+    list_offsets(pair, pair.pick(0, -9), _RECENT_MS + pair.random.randrange(110), _RECENT_MS + 90)
+
+
+def _search_maximum(pair: BrokerPair) -> None:
+    list_offsets(pair, -3, -3, -3)
 
 
 def _epoch_end(pair: BrokerPair) -> None:
@@ -119,10 +123,11 @@ def _delete_records(pair: BrokerPair) -> None:
 
 def messages(pair: BrokerPair) -> None:
     new_topic(pair)
-    for _ in range(80):
-        pair.random.choices([_produce_any, fetch, _search, _epoch_end, _delete_records], [8, 6, 5, 1, 1])[0](
-            pair
-        )
+    steps = [_produce_any, fetch, _search, _epoch_end]
+    # Only Kafka's maximum timestamp can be that of a deleted record, so it is not asked for after a deletion.
+    for last_step in (_search_maximum, _delete_records):
+        for step in pair.random.choices([*steps, last_step], [8, 6, 4, 1, 2], k=40):
+            step(pair)
     compacted = new_topic(pair, "-compacted", cleanup_policy="compact")
     for key in (b"k", None):
         produce(pair, (compacted, 0), batch(_RECENT_MS, _RECENT_MS, keys=[b"k", key]), 3)
