@@ -25,6 +25,7 @@ from benchmarks.case import Case
 from benchmarks.kafka_brokers import VERSION, KafkaCluster, format_cluster, missing_tools
 from benchmarks.raftlog_real_client import (
     connected_producer,
+    disk_bytes_per_s,
     produce_and_wait,
     produce_batched,
     produce_paced,
@@ -257,7 +258,8 @@ def beside_kafka(folder: Path, effort: Effort | None = None) -> list[Case]:
             measured.append(Case("kafka-leader-killed", downtime_s, "s", statistics.median(downtimes), peer))
 
         measured += _under_load(raftlog, [flushing, kafka], effort)
-        return [*measured, Case("kafka-memory", _resident_mib(nodes), "MiB", _resident_mib(brokers), KAFKA)]
+        measured.append(Case("kafka-memory", _resident_mib(nodes), "MiB", _resident_mib(brokers), KAFKA))
+    return [*measured, Case("kafka-disk-synced-writes", disk_bytes_per_s(folder / "probe") / 1e6, "MB/s")]
 
 
 def cases() -> list[Case]:

@@ -45,7 +45,7 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
         make_topic(cluster, "batched")
         batched = produce_batched(_client(cluster, 20), "batched", 1_000_000)
         fetched = _fetch_all(cluster, "batched", 1_000_000)
-    disk = _disk_bytes_per_s(folder / "probe") / (256 * _COPIES)
+    disk = disk_bytes_per_s(folder / "probe") / (256 * _COPIES)
     return [
         Case("kafka-client", rate, "msg/s"),
         Case("kafka-client-produce-p99", p99, "ms"),
@@ -68,7 +68,7 @@ def sustained(folder: Path) -> list[Case]:
     return [Case("kafka-client-20mb-p99", p99, "ms")]
 
 
-def _disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
+def disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
     """Return how many bytes a second one writer can make durable, a MiB at a time."""
     os.sync()
     block, start = os.urandom(1 << 20), time.perf_counter()
