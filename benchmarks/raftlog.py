@@ -317,7 +317,7 @@ BENCHES: dict[str, Callable[[Path], list[Case]]] = {
 
 
 def cases(names: list[str] | None = None, place: Path | None = None) -> list[Case]:
-    """Run the named benches, or all, which takes about twelve minutes. place: a folder with 20 GB on a real disk."""
+    """Run the named benches, or all, which takes about 13 minutes. place: a folder with 20 GB on a real disk."""
     measured: list[Case] = []
     for name in names or BENCHES:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=place or Path.cwd()) as folder:

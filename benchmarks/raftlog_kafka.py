@@ -263,6 +263,6 @@ def beside_kafka(folder: Path, effort: Effort | None = None) -> list[Case]:
 
 
 def cases() -> list[Case]:
-    """Run the comparison, which takes about six minutes. It needs 20 GB in the working directory."""
+    """Run the comparison, which takes under seven minutes. It needs 20 GB in the working directory."""
     with tempfile.TemporaryDirectory(prefix="bench-", dir=Path.cwd()) as folder:
         return beside_kafka(Path(folder))
