@@ -201,9 +201,8 @@ class ProgramSession:
         activity, stated_s = self._activity, self._settings.learn
         if activity is None:
             return
-        activity.since_ns = (
-            now_ns() - NS_PER_S
-        )  # the commit that showed it to be working belongs to that state
+        # The commit that showed it to be working belongs to that state.
+        activity.since_ns = now_ns() - NS_PER_S
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
         self._awaits_parts = is_planned
@@ -226,13 +225,20 @@ class ProgramSession:
         worked_ns = min([self._last_work_ns(ops), *urls_ns])
         if not (self._awaits_parts and self._activity):
             return worked_ns
-        # A job that shares its process and its tables is not seen by itself, so let it come due after the fault.
-        fault_ns, interval_s = self._activity.fault_ns, self._settings.learn
-        if interval_s and at_ns < fault_ns + interval_s * NS_PER_S:
-            worked_ns = min(worked_ns, fault_ns)
+        if at_ns < self._rarest_job_due_ns():
+            worked_ns = min(worked_ns, self._activity.fault_ns)
         self._answers = [answer for answer in self._answers if answer[0] > at_ns - _CONFIRM_NS]
         self._answers.append((at_ns, worked_ns))
         return min(worked_ns for _, worked_ns in self._answers)
+
+    def _rarest_job_due_ns(self) -> int:
+        """Return by when a job at the stated interval has run after the fault, or 0 if none is stated.
+
+        A job that shares its process and its tables is not seen by itself, so the run must last that long.
+        """
+        if not (self._activity and self._settings.learn):
+            return 0
+        return self._activity.fault_ns + int(self._settings.learn * NS_PER_S)
 
     def _last_work_ns(self, ops: Ops) -> int:
         if ops.f_is(ENDED).sum() > len(self._settings.processes):
@@ -246,7 +252,12 @@ class ProgramSession:
     def slack_ns(self, wanted_ns: int) -> int:
         """Return how much longer than the limit to wait for the parts that have not worked since this time."""
         parts = self._activity.last_seen() if self._activity else []
-        return min((slack_ns for last_ns, slack_ns in parts if last_ns < wanted_ns), default=0)
+        slack_ns = min((slack_ns for last_ns, slack_ns in parts if last_ns < wanted_ns), default=0)
+        if self._activity and now_ns() < (due_ns := self._rarest_job_due_ns() + _CONFIRM_NS):
+            return max(
+                slack_ns, due_ns - self._activity.fault_ns
+            )  # the interval may be longer than the limit
+        return slack_ns
 
     async def drain(self) -> None:
         """Stop the main process, and let the others finish its work before the drill's own queries run."""

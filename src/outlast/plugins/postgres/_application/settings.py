@@ -82,7 +82,7 @@ SHARED: Final = (
         "learn",
         "duration",
         None,
-        "the interval of the program's rarest job, for which it is observed at least before the first fault",
+        "the interval of the program's rarest job; a lab observes it at least this long before and after the fault",
         minimum=1,
     ),
     Parameter(

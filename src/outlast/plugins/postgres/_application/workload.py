@@ -100,10 +100,24 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast.hosts.netns.host import NetnsHost
         from outlast.plugins.postgres._application.session import ProgramSession
         from outlast.plugins.postgres._application.tables import Tables
+        from outlast.systems.safety import ConfinesLoad
         from outlast.workloads import WORKLOADS
 
-        settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
+        stated = next(workload for workload in specs if workload.name == self.name).params
+        settings = self._settings(stated)
+        if settings.learn and isinstance(context.cluster, ConfinesLoad):
+            raise ConfigError(
+                "has no effect on an attached cluster, where the steady state is not observed",
+                key=f"workload.{self.name}.learn",
+                hint="remove it, or use a lab",
+            )
         if endpoint_of(context.cluster.spec):
+            if stated.get("unassisted") is False:
+                raise ConfigError(
+                    "cannot be false on a cluster with an endpoint",
+                    key=f"workload.{self.name}.unassisted",
+                    hint=f"if production sets it, add --set workload.{self.name}.env.PGTARGETSESSIONATTRS=read-write",
+                )
             settings = replace(settings, unassisted=True)
         for name in ("unassisted", "private_directory"):
             if getattr(settings, name) and not isinstance(context.host, NetnsHost):
