@@ -1,5 +1,4 @@
 # One node of a three-node cluster with common weaknesses, for the tutorial to find. Do not deploy it.
-# The passwords come from PATRONI_* environment variables.
 scope: shop
 name: db1
 
@@ -28,8 +27,10 @@ postgresql:
   authentication:
     superuser:
       username: postgres
+      password: example-superuser
     replication:
       username: replicator
+      password: example-replicator
   pg_hba:
     - local all all peer
     - host all all 127.0.0.1/32 scram-sha-256
