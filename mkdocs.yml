@@ -80,6 +80,9 @@ nav:
       - reference/sdk.md
       - reference/postgres-sdk.md
       - reference/schemas.md
+      - reference/assessments.md
+      - reference/reviews.md
+      - reference/your-files.md
       - reference/json.md
       - reference/consistency-models.md
       - reference/isolation-levels.md
