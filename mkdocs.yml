@@ -83,6 +83,8 @@ nav:
       - reference/assessments.md
       - reference/reviews.md
       - reference/your-files.md
+      - reference/collect.md
+      - reference/attached-clusters.md
       - reference/json.md
       - reference/consistency-models.md
       - reference/isolation-levels.md
