@@ -1,1 +1,1 @@
-"""What ``outlast bench`` runs, beside its peers. Each bench is a module with ``cases() -> list[Case]``."""
+"""The benchmarks that ``outlast bench`` runs. Each is a module with ``cases() -> list[Case]``."""

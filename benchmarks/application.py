@@ -62,5 +62,4 @@ async def compare() -> Case:
 
 
 def cases() -> list[Case]:
-    """Return the one case."""
     return [asyncio.run(compare())]

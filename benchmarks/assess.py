@@ -52,7 +52,7 @@ FIGURES: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """One assessment. verdicts and outages_s: by failure."""
+    """The measurements of one assessment. ``verdicts`` and ``outages_s`` are keyed by failure."""
 
     wall_s: float
     first_s: float
@@ -95,7 +95,7 @@ def cases() -> list[Case]:
 
 
 def _against_peer(whole: Sequence[Measured], theirs: Sequence[Measured], peer: str) -> Iterator[Case]:
-    """Compare the whole lists. If ours is longer, also compare on the peer's failures, which may be dearer ones."""
+    """Compare the full lists of failures. If ours is longer, also compare on the peer's, which may cost more each."""
     yield from _compared(whole, theirs, f"{peer}, {len(theirs[0].verdicts)} failures")
     common = [name for name in whole[0].verdicts if name in theirs[0].verdicts]
     if 0 < len(common) < len(whole[0].verdicts):
@@ -147,7 +147,7 @@ def _assess(program: Sequence[str], *options: str) -> Measured:
             )
         ended = _ended_runs(runs)
         invalid = [run for run, live in ended.items() if live.verdict == "invalid"]
-        for run in invalid:  # its store is about to go
+        for run in invalid:  # print their reports before the stored runs are deleted
             subprocess.run([*program, "report", str(run)], stdout=sys.stderr, check=False, timeout=60)
         out.seek(0)
         tested: list[dict[str, Any]] = json.load(out)["tested"]
@@ -167,7 +167,7 @@ def _assess(program: Sequence[str], *options: str) -> Measured:
 
 
 def _verdict(row: dict[str, Any]) -> object:
-    """An older peer lacks the last two fields."""
+    """Return a failure's verdict. The JSON of an older peer lacks the last two fields."""
     kinds = (*row.get("fails_with", ()), *row.get("accepted_kinds", ()))
     return row["meets_rpo"], row["meets_rto"], bool(row["two_writers_s"]), frozenset(kinds)
 

@@ -1,8 +1,9 @@
-"""The peer of ``bench bringup``: streaming replication with nothing around it.
+"""The baseline for ``bench bringup``: bare streaming replication.
 
-What a short shell script would do: copy the same initdb seed, start the primary, take base backups of it all at
-once, start the standbys, look until all of them stream. Loopback, trust, no manager, no etcd, no namespaces, no
-passwords. fsync, checkpoints and --no-sync copies are those of our own bring-up.
+It does what a short shell script would: it copies the same initdb seed, starts the primary, takes all base backups
+in parallel, starts the standbys, and polls until they stream. It uses loopback and trust authentication, with no
+manager, etcd, namespaces or passwords. The settings for fsync, checkpoints and --no-sync copies match those of a
+lab.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _POLL_S = 0.02
 
 
 class BareCluster:
-    """A primary and standbys below folder."""
+    """A primary and its standbys in one directory."""
 
     def __init__(self, folder: Path, install: PostgresInstall, seed: Path, nodes: int) -> None:
         self._folder = folder
@@ -39,7 +40,7 @@ class BareCluster:
         self._ports = [free_port() for _ in range(nodes)]
 
     def up(self) -> None:
-        """From nothing to all streaming."""
+        """Create and start the servers, and wait until all standbys stream."""
         self._folder.mkdir()
         primary, *standbys = self._data
         subprocess.run(["cp", "-a", "--reflink=auto", "--sparse=always", self._seed, primary], check=True)
@@ -88,7 +89,7 @@ class BareCluster:
 
 @contextmanager
 def bare_cluster(folder: Path, install: PostgresInstall, seed: Path, nodes: int) -> Iterator[BareCluster]:
-    """Yield a cluster that is not up yet; whatever of it is left after the block is removed."""
+    """Yield a cluster that has not been started, and remove it after the block."""
     cluster = BareCluster(folder, install, seed, nodes)
     try:
         yield cluster

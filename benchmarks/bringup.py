@@ -1,8 +1,8 @@
-"""``bench bringup``: from nothing to all nodes streaming, and with ``bench destroy`` back to nothing again.
+"""``bench bringup``: the time from nothing until all nodes stream. ``bench destroy`` measures the removal.
 
-Ours is the whole of it: namespaces, wires, passwords, etcd, Patroni in charge of every node. The peer is
-benchmarks/bare_cluster.py. Both replicate asynchronously and use the same PostgreSQL and seed, in one run, in turns.
-With a synchronous standby, as the presets have it, Patroni takes some two seconds more to write it down.
+Outlast's time includes everything: namespaces, links, passwords, etcd, and Patroni on every node. The peer is
+benchmarks/bare_cluster.py. Both replicate asynchronously, use the same PostgreSQL and seed, and alternate within
+one run. With a synchronous standby, as in the presets, Patroni needs about two more seconds to record it.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ PEER = "bare PostgreSQL"
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """Seconds that it took to come up and to be removed."""
+    """The seconds that one cluster took to start and to be removed."""
 
     up_s: float
     down_s: float
 
 
 def cases(rounds: int = ROUNDS) -> list[Case]:
-    """Return the medians of some rounds for each preset. About a minute and a half."""
+    """Return the median of several rounds for each preset. It takes about 90 seconds."""
     found = []
     for name, preset in PRESETS.items():
         ours, peers = turns(preset, rounds)
@@ -55,7 +55,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
 
 
 def _streaming(rounds: int) -> list[Case]:
-    """Return the cases of servers without a manager, and of a Pgpool-II before them where it is installed."""
+    """Return the cases for servers without a manager, and for servers behind Pgpool-II if it is installed."""
     found = []
     for preset in ("streaming", *(() if missing(*TOOLS) else ("pgpool",))):
         mine = [our_turn(preset) for _ in range(rounds + 1)][1:]
@@ -75,7 +75,7 @@ def _streaming(rounds: int) -> list[Case]:
 
 
 def _from_debian(rounds: int) -> list[Case]:
-    """Return the cases of three nodes under pg_auto_failover and under repmgr, as far as they are installed."""
+    """Return the cases for three nodes under pg_auto_failover and under repmgr, if those are installed."""
     measured = []
     for preset in ("pg_auto_failover", "repmgr"):
         try:
@@ -110,7 +110,7 @@ def _as_written(rounds: int) -> list[Case]:
 
 
 def turns(preset: str, rounds: int) -> tuple[list[Turn], list[Turn]]:
-    """Return our turns and the peer's; the two take turns to go first. One round before them warms the caches."""
+    """Return Outlast's timings and the peer's. They take turns to go first, after one round that warms the caches."""
     nodes = len(load_cluster(preset).nodes)
     ours: list[Turn] = []
     peers: list[Turn] = []
@@ -142,7 +142,7 @@ def our_turn(preset: str, sync: str = "off", runtime: str = NETNS) -> Turn:
 
 
 def peer_turn(folder: Path, nodes: int, install: PostgresInstall | None = None) -> Turn:
-    """Bring bare servers up and down, from the seed that our own bring-up has made."""
+    """Start and remove bare servers, from the seed that Outlast's own bring-up created."""
     install = install or find(None)
     with bare_cluster(folder, install, seed_path(install, checksums=True), nodes) as cluster:
         start = now_ns()

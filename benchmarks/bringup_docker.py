@@ -1,4 +1,4 @@
-"""``bench bringup --runtime docker``: from nothing to all nodes streaming, every host a container, and back to nothing.
+"""``bench bringup --runtime docker``: the time to start and to remove a lab whose hosts are containers.
 
 The peer is plain Docker Compose with what ``outlast export compose`` writes of the same cluster. Both have images,
 replicate asynchronously, and take turns in one run.
@@ -24,7 +24,10 @@ PEER = "docker compose"
 
 
 def cases(rounds: int = ROUNDS) -> list[Case]:
-    """Return the medians of some rounds for each preset. About three minutes, and more for the peer's first image."""
+    """Return the median of several rounds for each preset.
+
+    It takes about three minutes, plus the peer's first build.
+    """
     found = []
     for name, preset in PRESETS.items():
         spec = load_cluster(preset, with_ports(preset, ["sync=off", "dataset=null"]))
@@ -53,7 +56,7 @@ def _project(folder: Path, spec: ClusterSpec) -> Project:
 
 
 def _peer_turn(project: Project, spec: ClusterSpec) -> Turn:
-    """Bring the project up until a write is on every node, and down."""
+    """Start the project, wait until a write has reached every node, and remove it."""
     start = now_ns()
     project.up()
     try:

@@ -1,4 +1,4 @@
-"""``bench campaign``: how many more drills an hour run side by side than one after another, and whether that shows.
+"""``bench campaign``: the drills an hour in parallel and in sequence, and whether parallel runs change the results.
 
 The drill is ``primary-power-off --profile fast`` on Patroni. Processor time is the whole machine's, so keep it quiet.
 """
@@ -33,7 +33,7 @@ PEER = "sequential runs"
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """Runs, and the seconds a run: of the clock, of all processors, and of the campaign's own process."""
+    """A series of runs, and the seconds per run: wall time, the machine's CPU time and the campaign's own CPU time."""
 
     runs: list[CampaignRun]
     wall_s: float
@@ -42,17 +42,17 @@ class Series:
 
     @property
     def outages(self) -> list[float]:
-        """Seconds."""
+        """The outages of the runs, in seconds."""
         return [run.outage_s for run in self.runs if run.outage_s is not None]
 
     @property
     def passed(self) -> float:
-        """Percent of the runs, at their first try."""
+        """The percentage of runs that passed on the first attempt."""
         return 100 * statistics.mean(run.verdict == "pass" and run.tries == 1 for run in self.runs)
 
 
 def cases() -> list[Case]:
-    """Return the cases, and those of ``bench failover``; under six minutes."""
+    """Return these cases and those of ``bench failover``. It takes under six minutes."""
     runs = RUNS_PER_CORE * len(os.sched_getaffinity(0))
     alone = asyncio.run(_series(1, SINGLES, reuse_labs=False))
     many = asyncio.run(_series(None, runs, reuse_labs=True))
@@ -78,7 +78,7 @@ def cases() -> list[Case]:
 
 
 async def _series(jobs: int | None, runs: int, *, reuse_labs: bool) -> Series:
-    """Run a campaign as the command does. jobs: None for the default."""
+    """Run a campaign as the command does. ``jobs=None`` selects the default."""
     with tempfile.TemporaryDirectory() as folder:
         store, before = CampaignStore.create(Path(folder), replace(PLAN, reuse_labs=reuse_labs)), clocks()
         executor = WorkerExecutor(jobs, store.stores, runs_per_core([load_drill(PLAN.command[1])]))

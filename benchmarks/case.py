@@ -7,9 +7,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """What was measured, ours and, where there is one, a peer's that does the same work with the same settings.
+    """One measurement of Outlast and, optionally, of a peer that does the same work with the same settings.
 
-    ours, peer: in unit. peer_name: the peer, by the program or script it is.
+    Attributes:
+        ours: Outlast's figure, in ``unit``.
+        peer: The peer's figure, in ``unit``.
+        peer_name: The name of the peer's program or script.
     """
 
     case: str
@@ -20,5 +23,5 @@ class Case:
 
     @property
     def ratio(self) -> float | None:
-        """Ours / peer; None without a peer."""
+        """Outlast's figure divided by the peer's, or None without a peer."""
         return self.ours / self.peer if self.peer else None

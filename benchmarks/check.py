@@ -129,7 +129,7 @@ def _as_edn(text: str) -> str:
 
 
 def _registers(count: int, name: str) -> tuple[list[str], list[int], Any, Any, list[Any]]:
-    """Return f, process, positions and (value invoked, value completed, type): of one register, or of many."""
+    """Return the columns f, process, positions and (invoked value, completed value, type) for one or many registers."""
     keyed = name.endswith("-keys")
     if name.startswith("cas"):
         ops = concurrent_history("cas-register", _OPS_PER_KEY, processes=5, crash_share=0.0)
@@ -147,7 +147,7 @@ def _registers(count: int, name: str) -> tuple[list[str], list[int], Any, Any, l
 
 
 def _transactions(count: int) -> tuple[list[str], list[int], Any, Any, list[Any]]:
-    """Return the same for transactions on lists."""
+    """Return the columns of ``_registers`` for transactions on lists."""
     txns = list_append_history(count)
     writes, keys, appended = txns.is_write.tolist(), txns.key.tolist(), txns.value.tolist()
     starts, lists, elements = txns.mop_start.tolist(), txns.list_start.tolist(), txns.elements.tolist()

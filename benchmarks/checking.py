@@ -1,4 +1,4 @@
-"""What the benches of checkers share: the time of a verdict, and the memory that it takes."""
+"""Helpers that measure a checker's time and memory."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.checkers.base import Finding, Verdict
 def best_s(
     check: Callable[[], Iterable[Finding]], expected: Verdict = Verdict.PASS, rounds: int = 3
 ) -> float:
-    """Return the best time of a few rounds, in seconds. Raises AssertionError for any other verdict than expected."""
+    """Return the best time of several rounds, in seconds. Raises AssertionError for an unexpected verdict."""
     times = []
     for _ in range(rounds):
         start = time.perf_counter()

@@ -1,4 +1,4 @@
-"""``bench commands``: what a small command costs a person who waits for it, as whole processes.
+"""``bench commands``: how long small commands take, from the start of the process to its exit.
 
 Wall time and processor time (the process and its children) are medians. The peers do the same work on the same lab:
 ``patronictl list`` with the lab's own etcd, ``psql`` of the same server.
@@ -26,19 +26,19 @@ from outlast.plugins.postgres.builds.install import find
 ROUNDS = 9
 LAB = "bench"
 PLUGIN = "outlast.pytest_plugin"
-"""What every run of pytest pays where Outlast is installed, beside pytest itself."""
+"""The import that every pytest run pays for where Outlast is installed. The peer is pytest itself."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """Of one run of a program, in seconds."""
+    """The cost of one run of a program, in seconds."""
 
     wall_s: float
     cpu_s: float
 
 
 def cases(rounds: int = ROUNDS) -> list[Case]:
-    """Return wall and processor time of each command, seconds, on one lab. About a minute and a half."""
+    """Return the wall time and CPU time of each command on one lab. It takes about 90 seconds."""
     with tempfile.TemporaryDirectory() as folder:
         env = {**os.environ, "OUTLAST_STATE": folder, "OUTLAST_PACE": "1"}
         found = _cases("--version", median(ours("--version"), env, rounds))
@@ -90,7 +90,7 @@ def _on_a_lab(folder: Path, env: Mapping[str, str], rounds: int) -> list[Case]:
 
 @contextmanager
 def lab(env: Mapping[str, str], *, remove: bool = True) -> Iterator[None]:
-    """Have a three-node Patroni cluster up. remove: take it down at the end; in any case when the work failed."""
+    """Start a three-node Patroni cluster. It is removed after the block if ``remove`` is set or the block fails."""
     run(ours("up", "patroni", "--name", LAB, "--set", "ports={}"), env)
     try:
         yield
@@ -113,13 +113,13 @@ def document(command: str, env: Mapping[str, str]) -> Any:
 
 
 def median(argv: Sequence[str], env: Mapping[str, str], rounds: int) -> Cost:
-    """Run a program once to warm the caches, then some rounds; return the medians."""
+    """Run a program once to warm the caches, and return the medians of several more runs."""
     run(argv, env)
     return _middle([run(argv, env) for _ in range(rounds)])
 
 
 def run(argv: Sequence[str], env: Mapping[str, str]) -> Cost:
-    """Run a program to its end. Raises RuntimeError with its own words when it fails."""
+    """Run a program until it exits. Raises RuntimeError with its output if it fails."""
     with tempfile.TemporaryFile() as said:
         start = now_ns()
         process = subprocess.Popen(argv, env=env, stdin=subprocess.DEVNULL, stdout=said, stderr=said)

@@ -1,4 +1,4 @@
-"""``bench destroy``: from a whole cluster to nothing left, our search for residue included.
+"""``bench destroy``: the time to remove a healthy cluster, including the check for residue.
 
 The peer ends bare servers with an immediate shutdown and removes their files.
 """

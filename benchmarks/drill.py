@@ -37,7 +37,12 @@ OWN_NAMES: Final = ("python", "lab:", "lab-", "host:", "load:")
 
 @dataclass(frozen=True, slots=True)
 class DrillCost:
-    """One run. own_s: the CPU time of Outlast's processes. waiting_cores: the machine's load until the promotion."""
+    """The cost of one run.
+
+    Attributes:
+        own_s: The CPU time of Outlast's processes.
+        waiting_cores: The machine's load until the promotion.
+    """
 
     cpu_s: float
     wall_s: float
@@ -67,7 +72,7 @@ def cases(runs: int = RUNS) -> list[Case]:
 
 
 def _run() -> DrillCost:
-    """Run the drill once. Raises HarnessError unless it passes: the cost of another run would mean nothing."""
+    """Run the drill once. Raises HarnessError unless it passes, because the cost of a failed run is not comparable."""
     command = [sys.executable, "-c", "from outlast.cli.main import main; main()", *ARGUMENTS]
     with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryFile() as out:
         others, before = set(psutil.pids()), clocks()

@@ -1,7 +1,7 @@
-"""``bench faults``: what the faults of the network cost, and what it costs that there could be some (faults_idle.py).
+"""``bench faults``: the cost of network faults. faults_idle.py measures the overhead while none is active.
 
-Each case is measured in a lab of its own on real packets. A peer is the same traffic in the same lab while no
-fault is active; other tools that shape traffic need netem in the kernel or run as proxies.
+Each case is measured on real packets in its own lab. The peer is the same traffic in the same lab without a fault,
+because other tools that shape traffic need netem in the kernel or run as proxies.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ print(received, (last - started) / 1e9, delays[len(delays) // 2] / 1e6, delays[l
 
 @contextlib.asynccontextmanager
 async def lab_of(count: int) -> AsyncIterator[tuple[NetnsLab, list[Host]]]:
-    """Make a lab of so many hosts."""
+    """Create a lab with the given number of hosts."""
     lab = await NetnsLab.create(labs_folder() / "bench-faults", "172.28.0.0/24")
     try:
         yield lab, [await lab.add_host(f"host-{n}", f"172.28.0.{10 + n}") for n in range(1, count + 1)]
@@ -78,9 +78,9 @@ async def lab_of(count: int) -> AsyncIterator[tuple[NetnsLab, list[Host]]]:
 
 
 async def traffic(sender: Host, receiver: Host, per_s: int) -> tuple[float, float, float, float]:
-    """Send datagrams at a pace.
+    """Send datagrams at a fixed rate.
 
-    Returns how many arrived per second, p50 and p99 of their delay in ms, and the share that was lost.
+    Returns the arrivals per second, the p50 and p99 of their delay in ms, and the share that was lost.
     """
 
     def python(code: str, *words: object) -> Program:
@@ -99,7 +99,7 @@ async def traffic(sender: Host, receiver: Host, per_s: int) -> tuple[float, floa
 
 
 async def delayed_traffic() -> list[Case]:
-    """Measure +100 ms on 36,000 packets a second through one node, beside the same without the fault."""
+    """Measure a delay of 100 ms on 36,000 packets a second through one node, and the same traffic without it."""
     async with lab_of(2) as (lab, (one, two)):
         plain, _, _, _ = await traffic(one, two, PACKETS_PER_S)
         plan = await lab.net.plan([Rule((one.name,), (two.name,), Conditions(delay_ms=DELAY_MS))])
@@ -134,7 +134,7 @@ async def queue_cpu_s(lab: NetnsLab) -> float:
 
 
 async def times() -> list[Case]:
-    """Measure how long injecting and healing take, in a lab of six hosts, as the tool sees it."""
+    """Measure how long it takes to inject and to heal each network fault, in a lab of six hosts."""
     found = []
     async with lab_of(6) as (lab, hosts):
         names = tuple(host.name for host in hosts)

@@ -1,9 +1,8 @@
-"""``bench faults``, second part: what a load costs while no fault is active, because faults are to be had at all.
+"""``bench faults``, second part: the overhead of fault injection while no fault is active.
 
-Two labs that are alike, each with one server and eight clients at full speed, in turns. In the one every fault of the
-network has been injected and healed, and all that makes faults is there; in the other no fault ever was, and the
-process that makes them is killed, so that nothing but the kernel's own bridge and cables is left. How far such turns
-differ by themselves is told beside it.
+Two identical labs, each with one server and eight clients at full speed, run in turns. In the first, every network
+fault has been injected and healed, and the injector is still running. In the second, no fault was injected and the
+injector is killed, which leaves only the kernel's bridge and links. The noise between turns is reported too.
 """
 
 from __future__ import annotations
@@ -45,16 +44,16 @@ WHOLE_TIMEOUT_S = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """What a load came to: acks a second, and processor time of all of the lab, in microseconds an ack."""
+    """The result of one turn: acknowledgements a second, and the lab's CPU time for each, in microseconds."""
 
     acks_per_s: float
     cpu_us: float
 
 
 async def cost_while_idle(rounds: int = 16, seconds: float = 2.0) -> list[Case]:
-    """Return the load's pace and price with and without what makes faults. Two labs; under two minutes.
+    """Return the throughput and the CPU cost with and without the injector. It takes under two minutes.
 
-    The pace of a shared machine differs from turn to turn; the processor time that an operation takes does so less.
+    On a shared machine, the CPU time per operation varies less between turns than the throughput does.
     """
     async with _lab("with") as there, _lab("without") as bare:
         await _turn(there, seconds)  # warms both up, and makes the clients' hosts
@@ -75,7 +74,7 @@ async def cost_while_idle(rounds: int = 16, seconds: float = 2.0) -> list[Case]:
         mine, other = [of(turn) for turn in ours], [of(turn) for turn in theirs]
         median = statistics.median
         found.append(Case(f"append, no fault active{words}", median(mine), unit, median(other), bare_name))
-        # Of each four turns the outer and the inner two, so that a slow drift is no difference.
+        # Compare the outer two of every four turns with the inner two, so that a slow drift cancels out.
         outer, inner = other[::4] + other[3::4], other[1::4] + other[2::4]
         found.append(
             Case(
@@ -106,7 +105,7 @@ async def _lab(label: str) -> AsyncIterator[Cluster]:
 
 
 async def _once(kind: NetFault, cluster: Cluster) -> None:
-    """Inject a fault and heal it, unless it needs more members than there are."""
+    """Inject a fault and heal it. Do nothing if the lab has too few members for it."""
     node = (cluster.spec.nodes[0].name,)
     try:
         await journal.inject(kind, cluster, node, with_defaults(kind, {}), random.Random(1))
@@ -119,7 +118,7 @@ async def _once(kind: NetFault, cluster: Cluster) -> None:
 
 
 def _kill_wires(cluster: Cluster) -> None:
-    """Kill the process that makes faults of the network."""
+    """Kill the process that injects network faults."""
     pids = [pid for pid, _ticks in take_census(cluster.lab.folder).processes if _name(pid) == WIRES]
     if len(pids) != 1:
         raise RuntimeError(f"expected one process named {WIRES}, found {len(pids)}")

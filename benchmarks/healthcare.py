@@ -1,7 +1,7 @@
 """``bench healthcare``: the clinic's read by last name and its single-row insert, beside ``pgbench -M prepared``.
 
-One server (fsync off) with 40,000 made rows, 10,000 patients among them. Both send the same statement and take turns
-to go first. Ours records every op.
+One server (fsync off) with 40,000 generated rows, including 10,000 patients. Both send the same statement and take
+turns to go first. Outlast records every op.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _CASES = {"patients-read": "read, last_name LIKE 'S%'", "patients": "insert, one
 
 
 def load(server: Server) -> float:
-    """Make the clinic's schema and rows; returns rows a second, constraints and indexes included."""
+    """Create the clinic's schema and rows. Return the rows a second, including constraints and indexes."""
     dataset, rows, start = HealthcareDataset(), 0, now_ns()
     with psycopg.connect(server.dsn) as connection:
         for statement in dataset.schema:
@@ -50,7 +50,7 @@ def load(server: Server) -> float:
 
 
 def ours(server: Server, folder: Path, workload: str) -> float:
-    """Return our acknowledged ops a second, from the first one on as pgbench counts."""
+    """Return Outlast's acknowledged ops a second, counted from the first one, as pgbench does."""
     _reset(server, workload)
     start_ns = now_ns() + _START_UP_NS
     config = WorkerConfig(workload, str(folder / "ops"), f"{server.dsn} target_session_attrs=read-write", CLIENTS,

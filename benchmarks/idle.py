@@ -16,7 +16,7 @@ SETTLE_S = 5.0
 
 
 def cases(seconds: float = 20.0) -> list[Case]:
-    """Return CPU, % of one core over some seconds, and proportional memory (PSS), MiB."""
+    """Return the CPU use in percent of one core, and the proportional memory (PSS) in MiB."""
     return asyncio.run(_measure(seconds))
 
 
@@ -24,7 +24,7 @@ async def _measure(seconds: float) -> list[Case]:
     name = lifecycle.free_name("bench")
     async with lifecycle.temporary(load_cluster("patroni"), name, lambda _words: None, keep=False):
         folder = lookup.lab_folder(name)
-        await asyncio.sleep(SETTLE_S)  # what the bring-up left to do is not idleness
+        await asyncio.sleep(SETTLE_S)  # let the work that follows the start finish
         start, before_s = now_ns(), cpu_seconds(folder)
         await asyncio.sleep(seconds)
         used_s = cpu_seconds(folder) - before_s
@@ -36,7 +36,7 @@ async def _measure(seconds: float) -> list[Case]:
 
 
 def cpu_seconds(folder: Path) -> float:
-    """Return the processor time of all that a lab runs and of what of it has ended (proc_pid_stat(5), 14 to 17)."""
+    """Return the CPU time of a lab's processes and their exited children (proc_pid_stat(5), fields 14 to 17)."""
     ticks = 0
     for pid in _pids(folder):
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
@@ -45,7 +45,7 @@ def cpu_seconds(folder: Path) -> float:
 
 
 def pss_mib(folder: Path) -> float:
-    """Return the memory of all that a lab runs; a page that several share counts for each by its share."""
+    """Return the memory of a lab's processes. A shared page is divided among the processes that use it."""
     kib = 0
     for pid in _pids(folder):
         lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()

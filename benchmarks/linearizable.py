@@ -1,8 +1,8 @@
-"""``bench linearizable``: long histories, histories of many clients, and Porcupine's own beside Porcupine.
+"""``bench linearizable``: long histories, histories of many clients, and a comparison with Porcupine.
 
 Reading is left out on both sides; ``bench check`` measures the whole command. PORCUPINE names a checkout of Porcupine,
 for its histories; without it those cases are left out. The peer is Porcupine's test program, which you build yourself:
-PORCUPINE_TEST names it, or it is ``porcupine.test`` in the checkout or on PATH. It runs on one core, as ours does.
+PORCUPINE_TEST names it, or it is ``porcupine.test`` in the checkout or on PATH. It runs on one core, as Outlast does.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """``bench load``: ``append`` at full speed against ``pgbench -M prepared``, same statement, same clients.
 
-Both run against one server (fsync off), in turns, each time on an emptied table. Ours records every op.
+Both run against one server (fsync off), in turns, each time on an emptied table. Outlast records every op.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def reset(server: Server) -> None:
 
 
 def ours(server: Server, folder: Path, clients: int, workers: int, seconds: float) -> float:
-    """Return our acknowledged ops a second, from the first one on as pgbench counts."""
+    """Return Outlast's acknowledged ops a second, counted from the first one, as pgbench does."""
     reset(server)
     start_ns = now_ns() + _START_UP_NS
     stop_ns = start_ns + int(seconds * NS_PER_S)
@@ -54,7 +54,7 @@ def ours(server: Server, folder: Path, clients: int, workers: int, seconds: floa
 
 
 def pgbench(server: Server, folder: Path, clients: int, workers: int, seconds: float) -> float:
-    """Return pgbench's transactions a second with the same statement, workers being its threads."""
+    """Return pgbench's transactions a second with the same statement. ``workers`` sets its threads."""
     reset(server)
     script = folder / "append.sql"
     statement = WORKLOADS["append"].statement.replace("$1::bigint", ":id")
@@ -63,7 +63,7 @@ def pgbench(server: Server, folder: Path, clients: int, workers: int, seconds: f
 
 
 def cases(clients: int = 8, workers: int = 1, seconds: float = 5, rounds: int = 3) -> list[Case]:
-    """Return the case, the median of some rounds in which the two take turns to go first."""
+    """Return the median of several rounds, in which Outlast and pgbench take turns to go first."""
     mine: list[float] = []
     theirs: list[float] = []
     with (

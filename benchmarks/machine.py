@@ -1,4 +1,4 @@
-"""The clocks by which benches measure whole labs."""
+"""Clocks for benchmarks that measure entire labs."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import psutil
 
 
 def clocks() -> tuple[float, float, float]:
-    """Return seconds of wall time, of all the machine's processors, and of this process."""
+    """Return the wall time, the machine's CPU time and this process's CPU time, in seconds."""
     used = psutil.cpu_times()
     return (
         time.monotonic(),

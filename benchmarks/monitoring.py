@@ -1,7 +1,7 @@
-"""``bench monitoring``: what watching six nodes costs, looked at and scraped once a second: processor, memory, time.
+"""``bench monitoring``: the CPU time, memory and response time of monitoring six nodes once a second.
 
-All of it is counted: the hosts of exporter, Prometheus and Alertmanager, and what the exporters' queries cost the
-servers.
+The figures include the hosts of the exporter, Prometheus and Alertmanager, and the cost of the exporter's queries
+on the servers.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def cases(seconds: float = 20.0) -> list[Case]:
 
 async def _measure(seconds: float) -> list[Case]:
     spec = with_monitoring(load_cluster(NODES, ["ports={}"]))
-    # By as much of the name as a process keeps: 15 letters, proc_pid_comm(5).
+    # The kernel truncates a process's name to 15 characters: proc_pid_comm(5).
     watching = {f"host:{one.name}"[:15] for one in spec.services if one.kind in MONITORING_KINDS}
     name = lifecycle.free_name("bench")
     async with lifecycle.temporary(spec, name, lambda _words: None, keep=False) as up:
@@ -44,7 +44,7 @@ async def _measure(seconds: float) -> list[Case]:
         start, before = now_ns(), _ticks(folder, watching)
         await asyncio.sleep(seconds)
         after, took_s = _ticks(folder, watching), seconds_between(start, now_ns())
-        # A backend that came or went meanwhile is not counted.
+        # A backend that exited during the measurement is not counted.
         used = {
             kind: sum(after[kind][pid] - before[kind].get(pid, 0) for pid in after[kind]) for kind in after
         }
@@ -62,7 +62,7 @@ async def _measure(seconds: float) -> list[Case]:
 
 
 def _ticks(folder: Path, watching: set[str]) -> dict[str, dict[int, int]]:
-    """Return the processor time of each process that watches, by host or as the servers' part, in clock ticks."""
+    """Return the CPU ticks of each monitoring process, grouped by host. The servers' backends form one more group."""
     pids = [pid for pid, _ticks in take_census(folder).processes]
     homes = {_net(pid): _name(pid) for pid in pids if _name(pid).startswith("host:")}
     found: dict[str, dict[int, int]] = {}
@@ -91,7 +91,7 @@ def _net(pid: int) -> str:
 
 
 def _mib(pid: int, kind: str) -> float:
-    """Return a process' share of memory (PSS); of a server's backend what is its own: the rest is the server's."""
+    """Return a process's proportional memory (PSS). For a backend, count only private memory: the rest is shared."""
     field = "Private_" if kind == SERVERS else "Pss:"
     lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
     return sum(int(line.split()[1]) for line in lines if line.startswith(field)) / 1024

@@ -1,8 +1,8 @@
-"""``bench outage``: what a failover costs clients, by the route they come on, all routes in the same failover.
+"""``bench outage``: the downtime that clients see on each route, during the same failover.
 
-Three loads at once, each over a route and on a table of its own, all following the primary. Its power is cut; a
-route's outage is the longest gap between its acknowledgements from then on. Systems whose program is missing are
-left out, and so is a route whose program is missing. The peer of a route is libpq in the same failovers.
+Three loads run at once, each over its own route and on its own table, and all follow the primary. The primary's
+power is then cut. A route's outage is its longest gap between acknowledgements from then on. Systems and routes
+whose programs are missing are left out. The peer of a route is libpq in the same failovers.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
 
 
 def _spec(name: str) -> tuple[ClusterSpec, tuple[str, ...]]:
-    """Return the cluster and its routes; nothing watches it, and it holds no data."""
+    """Return the cluster and its routes. It has no monitoring and no data."""
     spec = load_cluster(name, ["profile=fast", "ports={}", "dataset=null", f"services={_SERVICES[name]}"])
     routes = ["libpq"]
     for route in ("haproxy", "pgbouncer"):
@@ -90,7 +90,10 @@ async def _failovers(spec: ClusterSpec, routes: tuple[str, ...], rounds: int) ->
 
 
 async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, float]:
-    """Cut the primary's power under load and return each route's outage, seconds; the cluster is whole again after."""
+    """Cut the primary's power under load and return each route's outage in seconds.
+
+    The cluster is healthy afterwards.
+    """
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     root = runs_folder() / f"bench-outage-{secrets.token_hex(3)}"
     loads = {route: Load(cluster, root / route, 1) for route in routes}
@@ -109,7 +112,7 @@ async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, floa
             back = {route for route in routes if acked(root / route) > counts[route] + 2 * RATE_PER_S}
             return ", ".join(route for route in routes if route not in back)
 
-        with contextlib.suppress(OutlastError):  # then the gap lasts to the end, and the figure says so
+        with contextlib.suppress(OutlastError):  # the reported gap then lasts until the end
             await wait_for(waiting, 2 * cluster.model.outage_s, "writes to resume on every route")
         end_ns = deadline_ns(AFTER_S)
         await asyncio.sleep(AFTER_S)

@@ -1,4 +1,4 @@
-"""``bench pgaf``: our example specification from start to end, beside the time that its own waits allow it."""
+"""``bench pgaf``: the run time of the example specification, compared with the sum of its sleeps and timeouts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ EXAMPLE = Path(__file__).parents[1] / "examples" / "power-failure.pgaf"
 
 
 def cases() -> list[Case]:
-    """Run it once, as a person would; about half a minute."""
+    """Run the specification once, as a user would. It takes about 30 seconds."""
     allowed_s = sum(_allowed_s(command) for _, commands in load_pgaf(EXAMPLE).steps for command in commands)
     start = now_ns()
     argv = [sys.executable, "-m", "outlast.cli.main", "drill", str(EXAMPLE)]
@@ -29,6 +29,6 @@ def cases() -> list[Case]:
 
 
 def _allowed_s(command: PgafCommand) -> float:
-    """Return the seconds of a sleep, or a wait's time-out: the last argument of both."""
+    """Return the duration of a sleep or the timeout of a wait. Each is the last argument."""
     is_timed = command.kind == "sleep" or command.kind.startswith("wait_")
     return float(command.arguments[-1] or TIMEOUT_S) if is_timed else 0.0

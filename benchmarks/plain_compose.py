@@ -1,4 +1,4 @@
-"""A project of ``outlast export compose`` under plain Docker Compose: what anybody has who does not use Outlast."""
+"""Runs a project from ``outlast export compose`` with plain Docker Compose, without Outlast."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def with_ports(cluster: str, settings: Sequence[str]) -> list[str]:
 
 
 class Project:
-    """A project's folder, asked through Compose, whichever of its two programs is here."""
+    """A project's directory, controlled with whichever of the two Compose programs is installed."""
 
     def __init__(self, folder: Path, spec: ClusterSpec) -> None:
         self._folder, self._spec = folder, spec
@@ -33,7 +33,7 @@ class Project:
         self._password = next(line.partition("=")[2] for line in lines if line.startswith("APP_PASSWORD"))
 
     def ask(self, *words: str) -> str:
-        """Run a command of Compose and return what it prints. Raises RuntimeError with its words."""
+        """Run a Compose command and return its output. Raises RuntimeError with its error message if it fails."""
         argv = [*self._program, *words]
         done = subprocess.run(
             argv, cwd=self._folder, capture_output=True, text=True, timeout=300, check=False
@@ -43,14 +43,14 @@ class Project:
         return done.stdout.strip()
 
     def build(self) -> None:
-        """Build its image, with the machine's network: a daemon may have none of its own. Minutes, the first time."""
+        """Build the image on the host's network, because the daemon may have none. The first build takes minutes."""
         services = YAML(typ="safe").load(self._folder / "docker-compose.yml")["services"]
         image = next(service["image"] for service in services.values() if "build" in service)
         argv = ["docker", "build", "--quiet", "--network=host", f"--tag={image}", str(self._folder)]
         subprocess.run(argv, check=True, capture_output=True)
 
     def up(self) -> None:
-        """Start it but for Grafana, whose image is at a registry."""
+        """Start every service except Grafana, whose image would need a registry."""
         names = [name for name in self.ask("config", "--services").split() if "grafana" not in name]
         self.ask("up", "--detach", "--no-build", *names)
 
@@ -59,7 +59,7 @@ class Project:
         self.ask("down", "--volumes", "--remove-orphans", "--timeout=1")
 
     def write(self, value: int, without: str = "") -> str:
-        """Write a value on the node that takes writes and return that node's name, "" when none does."""
+        """Write a value on the primary and return that node's name, or "" if no node accepts writes."""
         for node in self._spec.nodes:
             if node.name != without:
                 try:
@@ -72,7 +72,7 @@ class Project:
         return ""
 
     def written(self, node: str) -> list[int]:
-        """Return what a node holds, [] when it does not answer."""
+        """Return the values on a node, or [] if it does not respond."""
         try:
             with self._connect(node) as connection:
                 return [value for (value,) in connection.execute("SELECT value FROM written ORDER BY value")]
@@ -88,7 +88,7 @@ class Project:
         )  # fmt: skip
 
     def watched(self) -> set[str]:
-        """Return what Prometheus asks and gets an answer from."""
+        """Return the jobs that Prometheus scrapes successfully."""
         url = f"http://{self.ask('port', 'prometheus', '9090')}/api/v1/query?query=up"
         try:
             with urllib.request.urlopen(url, timeout=5) as answer:

@@ -1,7 +1,7 @@
-"""``bench raftlog``: raftlog beside etcd, and beside Kafka and NATS JetStream where they can run; and on its own.
+"""``bench raftlog``: raftlog alone, and compared with etcd, Kafka and NATS JetStream where those can run.
 
-All clusters have three nodes on loopback, the same disk, fsync on, and clients as equal as can be
-(raftlog_clients.py); the throughput cases are interleaved, five rounds, and the median is told.
+All clusters have three nodes on loopback, the same disk, fsync on, and clients that are as similar as possible
+(raftlog_clients.py). The throughput cases are interleaved for five rounds, and the median is reported.
 """
 
 from __future__ import annotations
@@ -36,12 +36,11 @@ from raftlog.testing.local_cluster import LocalCluster, NodeProcess, free_ports,
 ROUNDS = 5
 SECONDS = 2.0
 CASES = {"in-flight-1": (1, 1), "in-flight-64": (1, 64), "producers-8": (8, 1)}
-"""Connections, and requests under way on each."""
+"""The number of connections, and the number of requests in flight on each."""
 
 
 def find_etcd() -> tuple[str, str]:
-    """Return the path and version of etcd: the machine's own before the one from PyPI, which has known
-    defects."""
+    """Return the path and version of etcd. The system's is preferred, because the one from PyPI has known defects."""
     try:
         program = etcd_program("machine")
     except UnavailableError:
@@ -98,7 +97,7 @@ def load(kind: type[Load], address: str, name: str, seconds: float) -> tuple[flo
 
 
 def throughput(folder: Path, rounds: int = ROUNDS, seconds: float = SECONDS) -> list[Case]:
-    """Messages of 256 bytes a second, acknowledged by a majority's disks, raftlog and its peers in turn."""
+    """Measure how many 256-byte messages a second a majority makes durable, for raftlog and its peers in turn."""
     samples: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
     with contextlib.ExitStack() as stack:
         etcd, version = stack.enter_context(etcd_cluster(folder))
@@ -147,7 +146,7 @@ def _disk_syncs_per_s(path: Path, syncs: int = 2000, size: int = 400) -> float:
 
 
 def election(folder: Path, rounds: int = 50) -> list[Case]:
-    """Seconds from SIGKILL of the leader to the next acked write, for both profiles: worst and median."""
+    """Measure the worst and the median time from SIGKILL of the leader to the next acked write, for both profiles."""
     cases = []
     for profile in ("default", "tuned"):
         with raftlog_cluster(folder / profile, profile) as cluster:
@@ -208,8 +207,11 @@ def _kill_leader(cluster: LocalCluster, leader: NodeProcess | None = None) -> fl
 
 
 def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
-    """Per 100,000 entries: create, restore, disk given back, produce p99 meanwhile, and cold bootstrap by
-    snapshot beside replay of the log (its peer)."""
+    """Measure snapshots of 100,000 entries.
+
+    The cases are creation, restore, reclaimed disk space, the p99 of produce meanwhile, and the bootstrap of an
+    empty node from a snapshot, whose peer is a replay of the log.
+    """
     settings = "[snapshot]\nlog_threshold = 100000000\ntime_threshold_secs = 100000"
     with LocalCluster(folder, 4, founders=3, settings=settings) as cluster:
         cluster.start(1, 2, 3)
@@ -284,8 +286,7 @@ def _replay(late: NodeProcess, leader: NodeProcess) -> float:
 
 
 def _bootstrap(cluster: LocalCluster) -> float:
-    """Add an empty fourth node, time until it has everything, and remove it again; process start is not
-    counted."""
+    """Add an empty fourth node, time how long it takes to catch up, and remove it. Its start-up is not counted."""
     node = cluster.nodes[4]
     shutil.rmtree(node.folder / "data", ignore_errors=True)
     node.start()
@@ -317,7 +318,7 @@ BENCHES: dict[str, Callable[[Path], list[Case]]] = {
 
 
 def cases(names: list[str] | None = None, place: Path | None = None) -> list[Case]:
-    """Run the named benches, or all, which takes about 13 minutes. place: a folder with 20 GB on a real disk."""
+    """Run the named benchmarks, or all, which takes about 13 minutes. ``place`` needs 20 GB on a real disk."""
     measured: list[Case] = []
     for name in names or BENCHES:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=place or Path.cwd()) as folder:

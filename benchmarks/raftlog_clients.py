@@ -1,7 +1,7 @@
-"""Two clients that are as equal as can be: one speaks Kafka's Produce to raftlog, one gRPC's Put to etcd.
+"""Two near-identical clients: one sends Kafka's Produce to raftlog, and the other sends gRPC's Put to etcd.
 
-Both are one asyncio.Protocol on uvloop in one process, build their request's bytes beforehand, keep the same
-number under way, and look only at what says whether a write was acknowledged.
+Each is one asyncio.Protocol on uvloop in one process. Both build their requests in advance, keep the same number in
+flight, and parse only enough of a response to tell whether the write was acknowledged.
 """
 
 from __future__ import annotations
@@ -18,8 +18,7 @@ MESSAGE_BYTES = 256
 
 
 class Load(asyncio.Protocol):
-    """Keeps in_flight requests under way on one connection until the time is up. latencies: seconds, in
-    order."""
+    """Keeps ``in_flight`` requests pending on one connection until the time is up. Latencies are in seconds."""
 
     def __init__(self, in_flight: int) -> None:
         self.latencies: list[float] = []
@@ -51,7 +50,7 @@ class Load(asyncio.Protocol):
         return self.request(number)
 
     def answered(self, numbers: list[int]) -> None:
-        """Note acknowledged requests and send as many again."""
+        """Record the acknowledged requests, and send as many new ones."""
         now = time.perf_counter()
         for number in numbers:
             self.latencies.append(now - self._sent.pop(number))
@@ -62,7 +61,7 @@ class Load(asyncio.Protocol):
             self._transport.close()
 
     def greet(self) -> None:
-        """Say what the protocol wants said first."""
+        """Send the protocol's handshake."""
 
     def request(self, number: int) -> bytes:
         """Return the bytes of a request."""
@@ -108,7 +107,7 @@ class RaftlogLoad(Load):
 
 
 class EntryEachLoad(RaftlogLoad):
-    """Every message becomes an entry of its own: requests take turns in two versions, so that none join a run."""
+    """Alternates between two request versions, so that no requests are merged and each message gets its own entry."""
 
     def request(self, number: int) -> bytes:
         return self._head[:-1] + bytes((7 + number % 2,)) + number.to_bytes(4, "big") + self._tail
@@ -174,8 +173,7 @@ class EtcdLoad(Load):
 async def run_load(
     kind: Callable[[int], Load], address: str, connections: int, in_flight: int, seconds: float
 ) -> tuple[float, list[float]]:
-    """Load a server; return messages a second and all latencies in seconds, sorted. Raises when one was
-    refused."""
+    """Load a server, and return the messages a second and the sorted latencies in seconds. Raises if one is refused."""
     host, _, port = address.rpartition(":")
     loop = asyncio.get_running_loop()
     loads = [

@@ -23,7 +23,7 @@ API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 0, 0)
 
 
 def idle_clients(folder: Path) -> list[Case]:
-    """One producer's rate beside fetches that wait on 597 other partitions, and beside 10,000 silent connections."""
+    """Measure one producer's rate while fetches wait on 597 other partitions, and with 10,000 idle connections."""
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     with raftlog_cluster(folder, settings=f"[kafka]\nconnections_max = {CONNECTIONS + 100}") as cluster:
@@ -50,7 +50,7 @@ def _rate(leader: NodeProcess) -> float:
 
 @contextlib.contextmanager
 def _connections(node: NodeProcess, count: int, request: bytes = b"") -> Iterator[None]:
-    """Keep connections open, each of which has been answered once and has then sent request."""
+    """Hold connections open. Each gets one response, and then sends ``request``."""
     with contextlib.ExitStack() as stack:
         for _ in range(count):
             connection = stack.enter_context(socket.create_connection(split_address(node.kafka), 10))

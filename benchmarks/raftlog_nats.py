@@ -56,7 +56,7 @@ def nats_cluster(folder: Path, program: str) -> Iterator[str]:
 
 
 def _stream(port: int) -> dict[str, Any]:
-    """Create the stream unless it is there; return what the server says of it, nothing while it is not ready."""
+    """Create the stream if it is missing. Return the server's description of it, which is empty until it is ready."""
     body = json.dumps(_STREAM).encode()
     request = b"PUB $JS.API.STREAM.CREATE.bench reply.0 %d\r\n%b\r\n" % (len(body), body)
     with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 2) as connection:

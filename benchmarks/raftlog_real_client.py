@@ -37,7 +37,7 @@ def make_topic(cluster: LocalCluster, name: str, partitions: int = 1) -> None:
 
 
 def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
-    """What one real client (librdkafka) gets: messages of 256 bytes a second, produce p99, and fetch p50."""
+    """Measure librdkafka's rate of 256-byte messages, its produce p99 and its fetch p50."""
     with raftlog_cluster(folder) as cluster:
         _, p99 = produce_paced(_client(cluster, 2), "bench", seconds, 22_000)
         rate, _ = produce_paced(_client(cluster, 2), "bench", seconds, None)
@@ -62,7 +62,7 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
 
 
 def sustained(folder: Path) -> list[Case]:
-    """Produce p99 at 20 MB a second, for so long that a snapshot has more than 100 MB of messages to sync."""
+    """Measure the produce p99 at 20 MB a second, for long enough that a snapshot must sync over 100 MB."""
     with raftlog_cluster(folder) as cluster:
         _, p99 = produce_paced(_client(cluster, 2), "bench", 10.0, 8_000, 2_500)
     return [Case("kafka-client-20mb-p99", p99, "ms")]
@@ -134,8 +134,7 @@ def produce_paced(
 
 
 def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:
-    """Return the median ms from a message's ack to its arrival at a consumer that waits for it, plus the
-    fetch itself."""
+    """Return the median time in ms from a message's acknowledgement until a waiting consumer has fetched it."""
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 0})
     consumer = Consumer(
         {"bootstrap.servers": cluster.bootstrap, "group.id": "bench", "fetch.wait.max.ms": 500}
@@ -157,7 +156,7 @@ def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:
 
 
 def produce_batched(config: Mapping[str, Any], topic: str, messages: int, partitions: int = 1) -> float:
-    """Produce in large batches, hearing only of failures; return messages a second."""
+    """Produce in large batches, with delivery reports only for failures. Return the messages a second."""
     failures: list[object] = []
     reports = {"delivery.report.only.error": True, "on_delivery": lambda error, _: failures.append(error)}
     producer = Producer({**config, **reports})
@@ -197,7 +196,7 @@ def _fetch_all(cluster: LocalCluster, topic: str, messages: int) -> float:
 
 
 def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
-    """The leader's memory after all messages beside that after a tenth; from SIGKILL until a follower has all again."""
+    """Measure the leader's memory after a tenth of the messages and after all, and a killed follower's restart time."""
     with raftlog_cluster(folder) as cluster:
         produce_batched(_client(cluster, 20), "bench", messages // 10)
         leader = cluster.leader()

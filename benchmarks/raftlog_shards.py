@@ -1,7 +1,7 @@
-"""``bench raftlog-shards``: where one Raft group ends, and how shards spread its leader's work over three nodes.
+"""``bench raftlog-shards``: the limits of one Raft group, and how shards spread its leader's work over three nodes.
 
 The figures are processor time of the nodes, which other load distorts little. On a machine with fewer cores than nodes
-and clients, throughput cannot grow with shards; the busiest node's time per message says where it would end.
+and clients, throughput cannot grow with shards; the busiest node's time per message shows the limit.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def processor_s(node: NodeProcess) -> float:
 
 
 def cost(cluster: LocalCluster, work: Callable[[], float]) -> list[float]:
-    """Return each node's processor seconds for a unit of work, least first. work: returns how many units it did."""
+    """Return each node's CPU seconds per unit of work, in ascending order. ``work`` returns how many units it did."""
     before = {node.id: processor_s(node) for node in cluster.nodes.values()}
     units = work()
     return sorted((processor_s(node) - before[node.id]) / units for node in cluster.nodes.values())
@@ -81,7 +81,7 @@ def produce(cluster: LocalCluster, in_flight: int, message_bytes: int, seconds: 
 
 
 def spread(folder: Path) -> list[Case]:
-    """Processor time per message of the busiest node and of all three, with 3 and 6 shards beside one."""
+    """Measure the CPU time per message of the busiest node and of all three, with one, three and six shards."""
     busiest, together, cases = {}, {}, []
     for shards in (1, 3, 6):
         with LocalCluster(
@@ -100,7 +100,7 @@ def spread(folder: Path) -> list[Case]:
 
 
 def idle(folder: Path) -> list[Case]:
-    """What heartbeats take of the busiest node's core."""
+    """Measure the share of a core that heartbeats use on the busiest node."""
     cases = []
     for shards in (1, 16, 64):
         with LocalCluster(
@@ -122,7 +122,7 @@ def recovery_s(cluster: LocalCluster) -> float:
 
 
 def volume(folder: Path) -> list[Case]:
-    """Bytes that one leader's core takes, and recovery by the bytes stored."""
+    """Measure the bytes a second that one leader handles per core, and the recovery time for the stored bytes."""
     with LocalCluster(folder, profile="default").start() as cluster:
         make_topics(cluster, {"bench": 1})
         stored_mib = 0.0
@@ -153,7 +153,7 @@ def ask_metadata(node: NodeProcess) -> int:
 
 
 def partitions(folder: Path) -> list[Case]:
-    """What grows with the number of partitions, all empty: processor time of Metadata and of a snapshot; recovery."""
+    """Measure what grows with the number of empty partitions: the CPU time of Metadata and snapshots, and recovery."""
     cases = []
     for count in (1_000, 10_000):
         with LocalCluster(folder / str(count), profile="default").start() as cluster:

@@ -1,4 +1,4 @@
-"""``bench recorder``: what recording costs: time an op, memory of a long recording, time to read it again."""
+"""``bench recorder``: the time to record an op, and the memory and read time of a long recording."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ CLIENTS = 8
 
 
 def record(folder: Path, ops: int, *, with_clock: bool) -> float:
-    """Record ops, one open a client, and return ns an op: invocation, completion and their share of sealing.
+    """Record ops, with one open op for each client, and return the nanoseconds per op.
 
-    with_clock: also read the clock once an op, as a client in a closed loop does.
+    That includes the invocation, the completion and the op's share of sealing. ``with_clock`` also reads the clock
+    once per op, as a closed-loop client does.
     """
     with Recorder(folder, clients=CLIENTS) as recorder:
         f, ok = recorder.function("append"), recorder.tag(Outcome.OK, "node-1", 1)
@@ -45,7 +46,7 @@ def record(folder: Path, ops: int, *, with_clock: bool) -> float:
 
 
 def memory_mib(ops: int) -> float:
-    """Return the peak memory of a process that records ops, MiB, all it imports included."""
+    """Return the peak memory in MiB of a process that records ops, including its imports."""
     code = (
         "import sys; from pathlib import Path; from benchmarks import recorder as r;"
         "r.record(Path(sys.argv[1]) / 'w', int(sys.argv[2]), with_clock=True); print(r.peak_mib())"

@@ -28,7 +28,7 @@ RUNS_MAX = 3
 JOBS_PER_CORE = 3
 RATE_PER_S = 20.0
 RECOVERY_S = {"pgpool": 15.0}
-"""A cluster that is left with two primaries would be waited for in vain."""
+"""A limit on the wait for recovery, because a cluster with two primaries never recovers."""
 SETTINGS = {
     "patroni": ("profile=fast",),
     "repmgr": ("profile=fast",),

@@ -1,7 +1,7 @@
-"""``bench soak``: what a soak costs, and whether its programs grow with its length.
+"""``bench soak``: what a soak costs, and whether its processes grow over time.
 
-One soak of three nodes at twenty times its pace: writes, validations and failovers come twenty times as often, so that
-five minutes stand for 100, and every figure of growth is given per 10,000 batches of writes: a day has 17 of them.
+One soak of three nodes runs at twenty times the normal rate of writes, validations and failovers, so five minutes
+stand for 100. Growth is reported per 10,000 batches of writes. A day has about 170,000 batches.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ MIB_KIB = 1024
 
 
 def cases(seconds: float = 300.0) -> list[Case]:
-    """Return growth per 10,000 batches and peak, MiB, and the clients' share of a core at that pace, %."""
+    """Return the growth per 10,000 batches and the peak in MiB, and the clients' CPU use in percent of a core."""
     return asyncio.run(_measure(seconds))
 
 

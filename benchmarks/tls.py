@@ -33,7 +33,7 @@ def cases() -> list[Case]:
 
 
 async def _turn(*sets: str) -> tuple[float, float]:
-    """Return the seconds until the cluster was whole, and its acknowledgements a second."""
+    """Return the seconds until the cluster was healthy, and its acknowledgements a second."""
     spec, folder = load_cluster("patroni", ["ports={}", *sets]), new_run_folder("bench")
     try:
         async with lifecycle.temporary(spec, "bench-tls", lambda _text: None, keep=False) as up:

@@ -1,4 +1,4 @@
-"""What all tests share: a state folder each, patience that fits the machine, async tests without a plugin."""
+"""Setup for all tests: a private state directory, timeouts that scale with the machine, and async test support."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ _STATE_NUMBERS = itertools.count()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Measure the machine's pace once, for this run and all that it starts.
+    """Measure the timeout factor once, for this run and all its child processes.
 
-    Several tests at a time are a load that nothing shows yet. A run that a shell started in the background has Ctrl-C
-    ignored; tests want it as in a terminal.
+    The factor also allows for parallel workers, whose load cannot be measured yet. A shell makes its background
+    jobs ignore Ctrl-C, so the handler is restored for the tests that send it.
     """
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -38,7 +38,7 @@ def pytest_configure(config: pytest.Config) -> None:
         )
         timeout_scaling.factor.cache_clear()
     os.environ["RAFTLOG_PACE"] = f"{timeout_scaling.factor():g}"
-    os.environ["PGBALANCER_CLUSTER_RUNTIME"] = "netns"  # whether or not another test has started a daemon
+    os.environ["PGBALANCER_CLUSTER_RUNTIME"] = "netns"  # even if another test has started Docker
 
 
 def pytest_report_header() -> str:
@@ -54,9 +54,9 @@ def pytest_collection() -> Generator[None, object, object]:
     return collected
 
 
-@pytest.hookimpl(tryfirst=True)  # before xdist's, which makes the groups part of the tests' names
+@pytest.hookimpl(tryfirst=True)  # before xdist's hook, which adds the groups to the tests' names
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Scale each test's time-out; keep tests that share a fixture in one process, in the order they stand in."""
+    """Scale each test's timeout, and keep the tests that share a fixture in one process, in their original order."""
     given_s = config.getoption("timeout")
     usual_s = float(config.getini("timeout") if given_s is None else given_s)
     for item in items:
@@ -68,9 +68,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _shared_fixture(item: pytest.Item) -> str | None:
-    """Return the fixture of ours, by a name of its own, that this test uses and that outlives it; None: there is none.
+    """Return a unique name for the module or session fixture from tests/ that this test uses, or None.
 
-    Folders, which each process makes for itself, do not count.
+    Fixtures whose names end in ``_state`` do not count, because each process creates its own state directory.
     """
     if not isinstance(item, pytest.Function):
         return None
@@ -86,9 +86,9 @@ def _shared_fixture(item: pytest.Item) -> str | None:
 def _own_state_folder(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """No test sees or touches a person's own labs and runs. The seed cache is shared: it is only read.
+    """Keep every test away from the user's own labs and runs. The seed cache is shared, because it is only read.
 
-    The folder is ``tmp_path / "state"`` for a test that uses tmp_path. Others get a path that is not created:
+    The directory is ``tmp_path / "state"`` for a test that uses tmp_path. Others get a path that is not created:
     making a tmp_path lists all earlier ones, which costs more than most unit tests.
     """
     folder: Path = (
@@ -101,7 +101,7 @@ def _own_state_folder(
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
-    """Run a coroutine test to its end in an event loop of its own."""
+    """Run each async test in its own event loop."""
     if not inspect.iscoroutinefunction(pyfuncitem.obj):
         return None
     wanted = inspect.signature(pyfuncitem.obj).parameters

@@ -38,7 +38,7 @@ BESIDE: Final = {
     "CONTRIBUTING.md": "CONTRIBUTING.md",
     "CHANGELOG.md": "CHANGELOG.md",
 }
-"""Pages that lie beside docs/, and their places in the site."""
+"""Pages outside docs/, and their paths in the site."""
 
 
 def commands() -> str:
@@ -67,7 +67,7 @@ def drills() -> str:
 
 
 def suites() -> str:
-    """Return every suite with its members."""
+    """Return every suite with its tests."""
     rows = []
     for suite in map(load_suite, suite_names()):
         members = [
@@ -242,7 +242,7 @@ REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
 
 
 def main() -> None:
-    """Write every page, with links that lead to where each is in the site."""
+    """Write every page, and rewrite its links to the paths in the site."""
     shutil.rmtree(PAGES, ignore_errors=True)
     shutil.copytree(ROOT / "docs", PAGES)
     for page in PAGES.rglob("*.md"):

@@ -1,4 +1,4 @@
-"""Small clusters that run as written, in each topology, and a user who follows the review's corrections."""
+"""Small clusters in each topology, and helpers that apply the review's corrections to them as a user would."""
 
 import re
 import shutil
@@ -45,7 +45,7 @@ _ASSIGNMENT = re.compile(r"\b(it|ttl|[a-z]+(?:[_.][a-z]+)+) to (a command|a few 
 _CHOICES = {"a command": f"'{STOP_COMMAND}'", "a few seconds": "3"}
 """What the user writes where a correction leaves the value to them."""
 _PARAMETERS = ("wal_", "synchronous_", "tcp_")
-"""The starts of the names that belong in postgresql.conf."""
+"""The prefixes of the settings that belong in postgresql.conf."""
 
 
 def write_cluster(directory, manager, topology, settings=None):

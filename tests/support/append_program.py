@@ -1,4 +1,4 @@
-"""The append workload as an ordinary program. When it is stopped, it prints what its own history has acknowledged.
+"""The append workload as an ordinary program. When it is stopped, it prints its acknowledged writes.
 
 Usage: append_program.py CLIENTS RATE
 """

@@ -11,9 +11,11 @@ Run = dict[str, Any]
 
 @dataclass(frozen=True)
 class Claim:
-    """A command's words after ``outlast``, its exit code, and whether its JSON bears out what is said of it.
+    """A command from the docs, and the result that they promise.
 
-    root: whether it needs root. took_s: how long it may take on a quiet machine.
+    Attributes:
+        root: Whether the command needs root.
+        took_s: How long it may take on a quiet machine.
     """
 
     words: str
@@ -34,7 +36,7 @@ def anomalies(run: Run, *names: str) -> bool:
 
 
 def lost_for(run: Run, *causes: str) -> bool:
-    """Whether acknowledged writes are lost, each named with its node, for these causes and no other."""
+    """Whether acknowledged writes were lost for exactly these causes, and each is reported with its node."""
     evidence = check(run, "lost_writes")["evidence"]
     return run["acked_lost"] > 0 and {one["details"]["cause"] for one in evidence} <= set(causes)
 

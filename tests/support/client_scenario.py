@@ -82,7 +82,7 @@ class Client:
         self._producer: subprocess.Popen[bytes] | None = None
 
     def produce(self, count: int) -> set[str]:
-        """Send messages that nobody has sent before, and return them."""
+        """Send new, unique messages and return them."""
         values = [str(self._sent + number) for number in range(count)]
         self._sent += count
         if self._producer is None:
@@ -101,7 +101,7 @@ class Client:
         return set(values)
 
     def member(self, what: str = "consume") -> Path:
-        """Start a member of the group; return the file that it writes what it reads to."""
+        """Start a member of the group, and return the file in which it logs the messages that it reads."""
         path = self._folder / f"{self.name}-{next(self._numbers)}"
         with path.open("wb") as out, Path(f"{path}.err").open("wb") as errors:
             command = self._command(what, self.topic)
@@ -109,7 +109,7 @@ class Client:
         return path
 
     def leave(self) -> None:
-        """End the oldest member as a person would."""
+        """Stop the oldest member cleanly."""
         member = self._members.pop(0)
         member.terminate()
         member.wait(scaled(30))
@@ -142,7 +142,7 @@ class Client:
         return Path(f"{self.held_output}.err").read_text()[-3000:]
 
     def kill(self) -> None:
-        """End all of its programs for good."""
+        """Kill all of the client's processes."""
         for process in (self._producer, self._holder, *self._members):
             if process is not None:
                 process.kill()
@@ -154,7 +154,7 @@ def read(*paths: Path) -> list[str]:
 
 
 def first_half(client: Client, pairs: dict[str, tuple[Path, Path]]) -> None:
-    """Produce, and read it as a group of two."""
+    """Produce messages, and consume them with a group of two members."""
     pair = pairs[client.name] = (client.member(), client.member())
     if client.holds:
         client.hold()
@@ -173,7 +173,7 @@ def first_half(client: Client, pairs: dict[str, tuple[Path, Path]]) -> None:
 
 
 def second_half(client: Client, pair: tuple[Path, Path]) -> None:
-    """The leader has just died: go on, lose a member, lose the other, and begin again where they ended."""
+    """Continue after the leader's death: lose one member, then the other, and resume from their offsets."""
     sent = client.produce(60)
     if client.holds:
         client.release()
@@ -198,7 +198,7 @@ def second_half(client: Client, pair: tuple[Path, Path]) -> None:
 
 
 def attempt(client: Client, part: Callable[[Client, Any], None], pairs: Any) -> None:
-    """Go through a part of the scenario; keep in mind where a client could not go on."""
+    """Run one part of the scenario, and record the error if the client cannot complete it."""
     try:
         part(client, pairs)
     except (WaitTimeout, subprocess.SubprocessError, OSError) as error:

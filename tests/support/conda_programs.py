@@ -21,7 +21,7 @@ def is_installed(prefix: Path) -> bool:
 
 
 def install(prefix: Path, packages: Sequence[str], size: str) -> None:
-    """Install packages unless they are there. An interrupted installation starts over."""
+    """Install the packages if they are missing. An interrupted installation starts over."""
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{prefix.name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -39,7 +39,7 @@ def install(prefix: Path, packages: Sequence[str], size: str) -> None:
 
 
 async def _install_with_rattler(prefix: Path, packages: Sequence[str]) -> None:
-    import rattler  # costly, and needed once
+    import rattler  # slow to import, and rarely needed
 
     settings = conda_settings(os.environ)
     os.environ.update(settings.environment)

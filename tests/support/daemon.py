@@ -29,18 +29,18 @@ VARIABLE = "DOCKER_HOST"
 BASE_IMAGE = "debian:bookworm-slim"
 
 _OURS: dict[Path, subprocess.Popen[bytes]] = {}
-"""Daemons that were started here, by their folder."""
+"""The daemons that this process started, by directory."""
 
 
 def need_daemon() -> None:
-    """Have DOCKER_HOST name a daemon until this process ends, or skip the running test with the reason."""
+    """Point DOCKER_HOST at a daemon for the rest of this process, or skip the test if none can start."""
     address, reason = _daemon()
     cannot(reason)
     os.environ[VARIABLE] = address
 
 
 def need_base_image() -> None:
-    """Have a daemon with Debian's image, made by debootstrap where no registry is reached, or skip the running test."""
+    """Provide a daemon with Debian's image, or skip the test. Without a registry, debootstrap builds the image."""
     need_daemon()
     known = ["docker", "image", "inspect", BASE_IMAGE]
     if subprocess.run(known, capture_output=True, check=False).returncode == 0:
@@ -55,7 +55,7 @@ def need_base_image() -> None:
 
 
 def at_the_daemon() -> list[str]:
-    """Return all containers, networks and volumes by name, whoever made them."""
+    """Return the names of all containers, networks and volumes, including those that the tests did not create."""
     containers = ask_now("containers", lambda daemon: daemon.containers(all=True))
     networks = ask_now("networks", lambda daemon: daemon.networks())
     volumes = ask_now("volumes", lambda daemon: daemon.volumes())["Volumes"] or []
@@ -64,7 +64,7 @@ def at_the_daemon() -> list[str]:
 
 @cache
 def _daemon() -> tuple[str, str | None]:
-    """Return the daemon's address, and why there is none."""
+    """Return the daemon's address and None, or an empty address and the reason why no daemon is available."""
     if VARIABLE in os.environ:
         return os.environ[VARIABLE], None
     program = _program()
@@ -98,7 +98,7 @@ def bridges_open() -> Iterator[None]:
 
 
 def restart_daemon() -> None:
-    """Restart the tests' own daemon, as an update of it does: all containers end. Skips when it is somebody else's."""
+    """Restart the tests' daemon, which stops all containers. Skip the test if the daemon is an external one."""
     folder = Path(os.environ[VARIABLE].removeprefix("unix://")).parent
     cannot(None if folder in _OURS else "the Docker daemon is not the tests' own")
     _stop(folder)
@@ -107,7 +107,7 @@ def restart_daemon() -> None:
 
 @contextlib.contextmanager
 def small_daemon() -> Iterator[tuple[str, Path]]:
-    """Yield the address of a further daemon, and its data folder, which holds 16 MiB."""
+    """Start a second daemon whose data directory holds only 16 MiB. Yield its address and that directory."""
     cannot(None if _program() and os.geteuid() == 0 else "no Docker daemon can be started here")
     folder = Path(tempfile.mkdtemp(prefix="outlast-docker-"))
     (folder / "data").mkdir()
@@ -126,7 +126,7 @@ def _program() -> str | None:
 
 
 def _start(program: str | None, folder: Path) -> str:
-    """Start a daemon with all that it keeps in a folder and return why it has ended, "" when it serves."""
+    """Start a daemon with all its files in one directory. Return "" if it is running, or else why it exited."""
     assert program is not None
     places = {"data-root": "data", "exec-root": "exec", "pidfile": "pid"}
     words = [program, f"--host=unix://{folder / 'socket'}"]
@@ -152,7 +152,7 @@ def _stop(folder: Path) -> None:
 
 
 def _remove_networks(folder: Path) -> None:
-    """The bridge of a lab that a test has left would outlive the daemon, and take its subnet from the next run."""
+    """Remove leftover lab networks. Their bridges would outlive the daemon and block their subnets in the next run."""
     with contextlib.closing(docker.APIClient(f"unix://{folder / 'socket'}", version="auto")) as daemon:
         for container in daemon.containers(all=True):
             daemon.remove_container(container, force=True)
@@ -163,7 +163,7 @@ def _remove(folder: Path) -> None:
     with contextlib.suppress(docker.errors.DockerException, OSError):
         _remove_networks(folder)
     _stop(folder)
-    # Left by containers that had the machine's network, as builds do.
+    # Containers that use the host's network, as builds do, leave these behind.
     for mounted in (folder / "exec/netns").glob("*"):
         subprocess.run(["umount", mounted], capture_output=True, check=False)
     shutil.rmtree(folder, ignore_errors=True)

@@ -17,7 +17,7 @@ from outlast.timeout_scaling import scaled
 CHECKOUT = Path(__file__).parents[2]
 USER = "newcomer"
 UID = 4242
-"""Not 1000, which a lab's servers run as: most container images have no such user."""
+"""Not 1000, the user ID of a lab's servers, because most container images have no such user."""
 
 HOME = f"/home/{USER}"
 INSTALL_TIMEOUT_S = 900
@@ -41,14 +41,14 @@ exec "$@"
 
 @dataclass(frozen=True)
 class DebianRoot:
-    """A directory that holds a Debian."""
+    """A directory that holds a Debian root file system."""
 
     path: Path
 
     def run(
         self, script: str, *, uid: int = UID, env: Mapping[str, str] | None = None, timeout_s: float = 300
     ) -> str:
-        """Run a shell script inside and return its output; it must succeed. What it started ends with it."""
+        """Run a shell script inside and return its output. It must succeed, and its child processes end with it."""
         daemons = ":/usr/sbin:/sbin" if uid == 0 else ""
         own = {"HOME": HOME, "LANG": "C.UTF-8", "PATH": f"{HOME}/venv/bin:/usr/bin:/bin{daemons}"}
         apart = ["unshare", "--mount", "--pid", "--ipc", "--fork", "--kill-child"]
@@ -85,7 +85,7 @@ class DebianRoot:
 
 
 def lacking() -> str | None:
-    """Return why no root can be built here, None when one can."""
+    """Return why no Debian root can be built on this machine, or None if one can."""
     return None if shutil.which("mmdebstrap") and os.geteuid() == 0 else "mmdebstrap, and root"
 
 

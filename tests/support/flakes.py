@@ -1,6 +1,6 @@
-"""Repeat a test and give its rate of failure, with its interval: python tests/support/flakes.py TEST RUNS
+"""Repeat a test and print its failure rate with a confidence interval: python tests/support/flakes.py TEST RUNS
 
-Each run is a pytest of its own, so that no run's state is the next one's. ``tests/flakes.toml`` keeps what was counted.
+Each run is a new pytest process, so runs share no state. ``tests/flakes.toml`` records the counts.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ LAST_LINES = 30
 
 
 def repeat(test: str, runs: int) -> int:
-    """Run a test so many times, show how each failure ended, and return how many there were.
+    """Run a test repeatedly, print the end of each failure's output, and return the number of failures.
 
-    Ends the program when pytest cannot run the test at all: what does not exist never fails.
+    Exits if pytest cannot run the test at all, because a missing test would otherwise appear never to fail.
     """
     failures = 0
     for number in range(1, runs + 1):
@@ -40,7 +40,7 @@ def repeat(test: str, runs: int) -> int:
 
 
 def main() -> int:
-    """Repeat the test that the command line names; 1 when it failed at least once."""
+    """Repeat the test named on the command line. Return 1 if it failed at least once."""
     if len(sys.argv) != 3 or not sys.argv[1] or not sys.argv[2].isdigit() or int(sys.argv[2]) < 1:
         print("usage: make flakes TEST=tests/…::test_name N=50", file=sys.stderr)
         return 64

@@ -1,4 +1,4 @@
-"""A coordinator with a log and members that are not there: everything is called by hand or by a seed."""
+"""A group coordinator with an in-memory log and simulated members, driven by a test or by a random seed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SESSION_S = 10.0
 
 
 class GroupWorld:
-    """One group. Commands wait in ``log`` until apply(); with at_once they don't."""
+    """One consumer group. Commands wait in ``log`` until ``apply`` is called, unless ``at_once`` is set."""
 
     def __init__(self, *, at_once: bool = True, initial_delay_s: float = 0.0) -> None:
         self.state = ConsumerGroups()
@@ -30,11 +30,11 @@ class GroupWorld:
         self.elect()
 
     def elect(self) -> None:
-        """Another node leads, which knows what is in the log and nothing else."""
+        """Elect a new leader, which knows only what is in the log."""
         self.coordinator = Coordinator(lambda: self.state.groups, self._clock, self.now)
 
     def fail_over(self) -> None:
-        """The leader goes; what it proposed and was not applied is lost."""
+        """Replace the leader, and drop the commands that it proposed but did not apply."""
         self.coordinator.resign()
         self._act()
         while self.log:
@@ -43,7 +43,7 @@ class GroupWorld:
         self.elect()
 
     def send(self, event: Event) -> int:
-        """Give the coordinator an event; its answer will be in ``answers`` under the number returned."""
+        """Send the coordinator an event, and return the key under which its reply will appear in ``answers``."""
         self._tickets += 1
         self.coordinator.handle(NAME, event, self._tickets, self.now)
         self._act()
@@ -54,7 +54,7 @@ class GroupWorld:
         return self.answers[self.send(event)]
 
     def pass_time(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the simulated clock."""
         self.now += seconds
         self.coordinator.tick(self.now)
         self._act()
@@ -79,7 +79,7 @@ class GroupWorld:
             self.answers[ticket] = Reply(outcome.error)
 
     def commit(self, member: str, generation: int, offsets: dict[int, int]) -> int:
-        """Commit as a node does: ask the coordinator, then the log."""
+        """Commit offsets as a node does: first through the coordinator, then through the log."""
         ticket = self.send(Heartbeat(member, None, generation, commits=True))
         if not self.answers[ticket].error:
             del self.answers[ticket]
@@ -90,13 +90,13 @@ class GroupWorld:
         return ticket
 
     def committed(self) -> dict[int, int]:
-        """Return what is committed, by partition."""
+        """Return the committed offsets by partition."""
         group = self.state.groups.get(NAME)
         return {key[1]: committed.offset for key, committed in group.offsets.items()} if group else {}
 
 
 def joining(new_id: str, member: str = "", instance: str | None = None, says: bytes = b"") -> Join:
-    """A consumer that speaks one protocol joins, under new_id when it has no id yet."""
+    """Return the join request of a consumer with one protocol. It is given ``new_id`` if it has no member ID yet."""
     session_ms = int(SESSION_S * 1000)
     described = Member(member, instance, new_id, "127.0.0.1", session_ms, session_ms, (("range", says),))
     return Join(described, "consumer", new_id)
@@ -104,7 +104,7 @@ def joining(new_id: str, member: str = "", instance: str | None = None, says: by
 
 @dataclass(slots=True)
 class Consumer:
-    """A member that reads messages that never end, commits what it has read, and now and then sleeps too long."""
+    """A member that reads an endless stream, commits its offsets, and occasionally stalls for too long."""
 
     number: int
     partitions: int
@@ -116,7 +116,7 @@ class Consumer:
     born: int = 0
 
     def step(self, world: GroupWorld, rng: Random) -> None:
-        """Do one thing that such a consumer might do now."""
+        """Take one random action."""
         if world.now < self.asleep_until:
             return
         if self.waits_for:
@@ -160,11 +160,11 @@ class Consumer:
 
 
 class Violation(AssertionError):
-    """A promise of consumer groups is broken."""
+    """A guarantee of consumer groups was violated."""
 
 
 def run(seed: int, steps: int = 4000, consumers: int = 5, partitions: int = 7) -> int:
-    """Run a group through sleeping members, late commits and dying leaders; return how much it committed.
+    """Run a group through stalled members, late commits and leader failures; return how much it committed.
 
     Raises Violation when a committed offset goes back, or a partition has two owners in one generation.
     """

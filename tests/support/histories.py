@@ -13,7 +13,7 @@ from outlast.units import NS_PER_S
 
 @dataclass
 class Row:
-    """One append. Times in seconds since the load began; at: invocation; took: until the answer."""
+    """One append. ``at`` is its invocation in seconds since the load began, and ``took`` is its duration."""
 
     value: int
     at: float
@@ -26,7 +26,7 @@ class Row:
 
 
 def s(seconds: float) -> int:
-    """Return a moment in seconds since the load began as monotonic ns."""
+    """Convert seconds since the load began to monotonic nanoseconds."""
     return NS_PER_S + round(seconds * NS_PER_S)
 
 
@@ -59,7 +59,7 @@ def ops(rows: list[Row]) -> Ops:
 
 
 def fault(at: float, name: str = "host_power_off", target: str = "n1") -> FaultRecord:
-    """Return a fault that took hold 10 ms after it was started."""
+    """Return a fault that took effect 10 ms after it was started."""
     return FaultRecord(name, (target,), s(at), s(at), s(at + 0.01), None, True, "")
 
 
@@ -75,7 +75,7 @@ def content(node: str, lsn: int = 100, table_hash: str = "aa", rows: int = 3) ->
 
 @dataclass
 class Story:
-    """A history to be: rows in, a History out. values None: all that was acknowledged, nothing else."""
+    """Builds a History from rows. If ``values`` is None, the final read finds exactly the acknowledged writes."""
 
     rows: list[Row]
     values: list[int] | None = None
@@ -118,5 +118,5 @@ def steady(first: float, last: float, *, start: int = 0, every: float = 0.1, **g
 
 
 def refused(first: float, last: float, *, start: int = 900_000, every: float = 0.1) -> list[Row]:
-    """Return appends in [first, last) that were not sent: what clients have during an outage."""
+    """Return failed appends in [first, last), as clients record them during an outage."""
     return steady(first, last, start=start, every=every, outcome=Outcome.FAIL)

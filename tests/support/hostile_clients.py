@@ -1,4 +1,4 @@
-"""Clients that try to keep a raftlog node from its heartbeats. Each attack runs until it is cancelled."""
+"""Clients that try to delay a raftlog node's heartbeats. Each attack runs until it is cancelled."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Place = tuple[bytes, int]
 
 @dataclass(frozen=True)
 class Attack:
-    """One request, sent in ten bursts a second without waiting for answers, on so many connections at once."""
+    """One request, sent in ten bursts a second without waiting for answers, on several connections at once."""
 
     request: bytes
     connections: int = 4
@@ -67,7 +67,7 @@ def _topics(places: Sequence[Place], each: bytes) -> bytes:
 
 
 def metadata(names: int = -1) -> bytes:
-    """Ask for all topics, or for so many without a name."""
+    """Request the metadata of all topics, or of a number of topics with empty names."""
     return framed(3, 1, names.to_bytes(4, signed=True) + bytes(2 * max(0, names)))
 
 
@@ -91,7 +91,7 @@ def repeated(places: Sequence[Place], count: int) -> list[Place]:
 
 
 def bomb(records: int) -> bytes:
-    """Return a gzip batch of many records at the time 0, whose header says that one of them is of the time 1."""
+    """Return a gzip batch of many records with timestamp 0, whose header claims a maximum timestamp of 1."""
     data = bytearray()
     for number in range(records):
         body = bytearray(b"\0\0")

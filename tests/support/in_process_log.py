@@ -21,7 +21,10 @@ from raftlog.testing.local_cluster import free_ports
 
 
 def load_one_node(folder: Path, workload: str, is_enough: Callable[[Node], bool], **options: Any) -> History:
-    """Run four clients until is_enough, or until their stop_ns; return the history. options: of their WorkerConfig."""
+    """Run four clients until ``is_enough`` or their ``stop_ns``, and return the history.
+
+    ``options`` are passed to their WorkerConfig.
+    """
     kafka, peer, admin = (f"127.0.0.1:{port}" for port in free_ports(3))
     own = {"id": 1, "kafka": kafka, "peer": peer, "admin": admin}
     settings = {"cluster": "c", "node_id": 1, "data_dir": folder / "data", "peers": [own], "profile": "tuned"}

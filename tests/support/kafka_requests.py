@@ -27,7 +27,7 @@ VALID = {
 
 
 def build(kind: Any, values: dict[str, Any]) -> Any:
-    """Return a request with one element in each list, and values in the fields of their names at any depth."""
+    """Return a request with one element in each list. Each value is set in the fields of its name, at any depth."""
     hints, chosen = get_type_hints(kind), {}
     for field in fields(kind):
         inner = [hint for outer in get_args(hints[field.name]) for hint in (outer, *get_args(outer))]
@@ -75,7 +75,7 @@ def _read(connection: socket.socket, length: int) -> bytes:
 
 
 def receive(connection: socket.socket, sent: bytes) -> Any:
-    """Return the response to the oldest request that is under way. Raises OSError when the broker hangs up."""
+    """Return the response to the oldest pending request. Raises OSError if the broker closes the connection."""
     data = _read(connection, int.from_bytes(_read(connection, 4)))
     if not data:
         raise ConnectionError("hung up")

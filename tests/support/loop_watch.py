@@ -1,4 +1,4 @@
-"""How long a raftlog node's event loop was kept from a tick, in processor time: a busy machine does not lengthen it."""
+"""Measures stalls of a raftlog node's event loop in CPU time, which a busy machine does not inflate."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from raftlog.config import PROFILES
 from raftlog.testing.local_cluster import NodeProcess
 
 ELECTION_S = PROFILES["default"]["tick_ms"] * PROFILES["default"]["election_ticks"] / 1000
-"""No stall may be as long as the default election timeout."""
+"""The default election timeout. Every stall must be shorter."""
 
 WATCH = """
 import sys, time
@@ -22,13 +22,15 @@ def watched(self):
     tick(self)
 Node._tick = watched
 """
-"""To be planted in a node. It logs the time of the event loop's thread, and that of all threads."""
+"""Code to inject into a node. It logs the CPU time of the event loop's thread and of all threads."""
 
 
 def longest_stall_s(node: NodeProcess, since: int = 0, *, all_threads: bool = False) -> float:
-    """Return the most processor time between two ticks, 0 for less than 50 ms.
+    """Return the longest CPU time between two ticks, or 0 if it is below 50 ms.
 
-    since: a length of the node's log. all_threads: count those too that may have held the interpreter's lock.
+    Args:
+        since: The position in the node's log from which to search.
+        all_threads: Whether to count the other threads too, which may have held the GIL.
     """
     stalls = re.findall(r"^stalled (\S+) (\S+)$", node.log()[since:], re.M)
     return max((float(stall[all_threads]) for stall in stalls), default=0.0)

@@ -1,4 +1,4 @@
-"""Clients of a local raftlog cluster: topics, a writer that keeps what was acked, a reader of all of it."""
+"""Helpers for a local raftlog cluster: they create topics, write messages and read them back."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ MOVED = (
     KafkaError.NOT_LEADER_FOR_PARTITION,
     KafkaError.NOT_CONTROLLER,
     KafkaError.REQUEST_TIMED_OUT,
-    KafkaError._TIMED_OUT,  # the client's own, while it waits to be told who leads
+    KafkaError._TIMED_OUT,  # the client's own timeout, while it waits to learn the leader
     KafkaError.TOPIC_ALREADY_EXISTS,
 )
-"""What a request to make a topic is answered when the leader has changed, or had made it."""
+"""The errors of CreateTopics when the leader has changed, or when the previous leader had created the topic."""
 
 
 ATTEMPT_S = 5.0
-"""One request's share of the wait: a client that has heard of an older leader asks that one until it is over."""
+"""The timeout of one attempt. A client with stale metadata keeps asking the old leader until it expires."""
 
 
 def make_topic(cluster: LocalCluster, name: str = "t", partitions: int = 1) -> None:
@@ -38,7 +38,7 @@ def make_topic(cluster: LocalCluster, name: str = "t", partitions: int = 1) -> N
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
 
     def is_made() -> bool:
-        """Ask again while leadership moves, as it does where the members wait for the processor."""
+        """Try to create the topic. Leadership can move meanwhile if the members are short of CPU time."""
         try:
             made = admin.create_topics([NewTopic(name, partitions)], request_timeout=ATTEMPT_S)
             made[name].result(scaled(20))
@@ -53,9 +53,9 @@ def make_topic(cluster: LocalCluster, name: str = "t", partitions: int = 1) -> N
 
 
 class Writer:
-    """Produces unique messages, a batch each, and keeps those that were acked.
+    """Produces unique messages, one in each batch, and remembers those that were acknowledged.
 
-    idempotent: then no two of them share an entry.
+    With ``idempotent``, no two messages share a log entry.
     """
 
     def __init__(
@@ -128,7 +128,7 @@ def read_all(
     timeout_s: float = 30,
     goes_on: Callable[[], bool] = lambda: True,
 ) -> list[bytes]:
-    """Consume until `count` different messages have been seen, time is up, or goes_on says no."""
+    """Consume until ``count`` distinct messages have arrived, the time is up, or ``goes_on`` returns False."""
     consumer = Consumer(
         {"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False}
     )

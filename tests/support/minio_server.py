@@ -20,7 +20,7 @@ PREFIX = conda_programs.CACHE / f"minio-{VERSION}"
 
 
 class MinioServer(NamedTuple):
-    """environment: the variables with which boto3 trusts the server and logs in."""
+    """A running server. ``environment`` has the variables with which boto3 trusts it and logs in."""
 
     endpoint: str
     environment: dict[str, str]

@@ -1,4 +1,4 @@
-"""A stored run for tests of pages: a primary is cut off, goes on acknowledging, and what it acknowledged is lost."""
+"""A stored run for tests of HTML pages, in which a partitioned primary acknowledges writes that are then lost."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def _observed(at_s: float, nodes: tuple[str, str, str]) -> list[NodeObservation]
 def stored_run(
     folder: Path, history: History, findings: list[Finding] | None = None, **given: object
 ) -> Path:
-    """Judge a history, unless findings are given, and store it as a run; returns its folder."""
+    """Store a history as a run and return its directory. The history is checked unless findings are given."""
     found = [run_checker(one, history, 30) for one in CHECKERS] if findings is None else findings
     document = RunDocument(
         name="primary-partition",
@@ -131,7 +131,7 @@ def single_column(rows: list[Row], payloads: list[str], function: str, keys: lis
 
 
 def serious(page: Any, axe: str) -> list[str]:
-    """Return what axe holds against a page that is serious or worse, a line each."""
+    """Return one line for each serious or critical accessibility violation that axe finds on a page."""
     page.evaluate(axe)
     found = page.evaluate("axe.run(document, {resultTypes: ['violations']})")
     return [

@@ -1,4 +1,4 @@
-"""A Pgpool-II and its servers that are only pretended, for tests of what stands before them."""
+"""A fake Pgpool-II and its servers, for tests of the REST API in front of it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.plugins.pgpool.rest.balancer import ServerState
 
 
 class FakePool:
-    """Three backends; the first leads. What is asked of it is written to asked."""
+    """Three backends, of which the first is the primary. Requests are recorded in ``asked``."""
 
     def __init__(self, *, fences: bool = True) -> None:
         self.alive = True
@@ -25,7 +25,7 @@ class FakePool:
         self.down: set[int] = set()
         self._probes_of_listener = 0
 
-    # what is asked over PCP
+    # PCP requests
 
     def _answer(self, words: str) -> None:
         if not self.alive:
@@ -83,7 +83,7 @@ class FakePool:
         self._answer(f"stop {mode}")
         self.alive = False
 
-    # what is done to its processes
+    # Process control
 
     def has_peers(self) -> bool:
         return False
@@ -104,7 +104,7 @@ class FakePool:
         self._answer("rotate")
         return "log/pgpool.log.1"
 
-    # what the servers say
+    # The servers' own state
 
     def names(self) -> Mapping[int, str]:
         return {number: f"pg-node-{number + 1}" for number in self._nodes}

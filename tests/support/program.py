@@ -1,4 +1,4 @@
-"""Runs the outlast program as a person would, from outside; as the ordinary user too."""
+"""Runs the outlast command as a user would, either as the current user or as an unprivileged one."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from outlast.cli.main import run
 from outlast.timeout_scaling import scaled
 
 ORDINARY = ["unshare", "--user", "--map-user=1000", "--map-group=1000", "--"]
-"""Root becomes a user without any privilege over the machine: euid 1000 in a user namespace of its own."""
+"""Turns root into an unprivileged user: euid 1000 in a new user namespace."""
 
 USERS = ["root", "ordinary"] if os.geteuid() == 0 else ["ordinary"]
 
 
 @dataclass(frozen=True)
 class Done:
-    """How a run of the program ended."""
+    """The exit code and output of a command."""
 
     code: int
     out: str
@@ -52,7 +52,7 @@ def outlast(*words: str, user: str | None = None, timeout_s: float = 120, stdin:
 
 
 def outlast_in_process(*words: str) -> Done:
-    """For commands that start nothing, such as refusals: it saves the second that a new Python spends on imports."""
+    """Run a command in this process, which saves a second of imports. Use it only for commands that start nothing."""
     with redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
         code = run(list(words))
     return Done(code, out.getvalue(), err.getvalue())

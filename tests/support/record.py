@@ -1,7 +1,7 @@
-"""What the sessions of one ``make test`` or ``make test-all`` add up to: which tests skipped, and what took longest.
+"""Sums up the pytest sessions of one ``make test`` or ``make test-all``: the skipped tests and the slowest ones.
 
-A pytest plugin that appends to the file that ``OUTLAST_TESTS_LOG`` names; as a program, it prints that file's sum.
-With ``--lacking``, it lists the tests that were skipped for a missing program instead.
+As a pytest plugin, it appends to the file that ``OUTLAST_TESTS_LOG`` names. As a program, it prints a summary of
+that file. With ``--lacking``, it lists the tests that were skipped for a missing program instead.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ LONGEST = 20
 
 
 def _fail_if_lacking(report: pytest.TestReport | pytest.CollectReport) -> None:
-    """Turn a skip for lack of what our own commands bring into a failure, where the run must be complete."""
+    """In a run that must be complete, fail a test that was skipped for something that the Makefile installs."""
     if report.skipped and os.environ.get(COMPLETE) and reason_of(report).startswith(LACKING):
         report.outcome = "failed"
         report.longrepr = f"this run must be complete, and here is {reason_of(report)}"
@@ -60,7 +60,7 @@ def pytest_terminal_summary(terminalreporter: TerminalReporter) -> None:
 
 
 def _name(report: pytest.TestReport | pytest.CollectReport) -> str:
-    """Return a test's name without the group that xdist writes behind it."""
+    """Return a test's name without the group suffix that xdist adds."""
     return report.nodeid.partition("@tests/")[0]
 
 
@@ -83,7 +83,7 @@ def lacking(path: Path) -> list[str]:
 
 
 def summary(path: Path) -> str:
-    """Return the sum of the sessions that were recorded, as text."""
+    """Return a text summary of the recorded sessions."""
     took, reasons = _read(path)
     skipped: defaultdict[str, list[str]] = defaultdict(list)
     for test, reason in reasons.items():

@@ -1,4 +1,4 @@
-"""Damage to one replica's data, behind PostgreSQL's back: what only a comparison of nodes can find."""
+"""Corrupts one replica's data files in a way that only a comparison of the nodes can find."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LINE_POINTERS = 24
 
 
 async def edit_replica(cluster: Cluster, node: str, table: str, edit: Callable[[bytes], bytes]) -> None:
-    """Change the file of a table on a standby of a Patroni cluster while its server is down, and have it started again.
+    """Edit a table's file on a Patroni standby while its server is down, and let the server start again.
 
     The cluster needs ``checksums=off`` and ``full_page_writes=off``. What was written before is on the standby's disk,
     behind a restart point, so that recovery does not write those pages again.

@@ -16,7 +16,7 @@ from raftlog.store.state_machine import StateMachine
 
 
 class ReplicatedMachines:
-    """A leader, and a follower that can crash, which apply the same entries. create: makes the topic t."""
+    """A leader and a follower that apply the same entries. The follower can crash. ``create`` adds the topic t."""
 
     def __init__(self, folder: Path, create: bytes) -> None:
         self.leader, self.follower = StateMachine(folder / "leader"), StateMachine(folder / "follower")

@@ -1,4 +1,4 @@
-"""Reports of runs that never ran, for tests of what is made from them."""
+"""Made-up run reports, for tests of the output that is generated from them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.report.run_report import ModelOutage, OpCounts, OutagePhases, RunRe
 
 
 def run_of(drill: str, verdict: str, *checks: CheckResult, **changes: Any) -> RunReport:
-    """Return the report of a run with these checks; changes: other fields."""
+    """Return the report of a run with these checks. ``changes`` overrides other fields."""
     report = RunReport(
         drill=drill,
         title="A drill",

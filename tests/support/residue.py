@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def traces(state: Path) -> list[str]:
-    """Return every process and mount of the machine that has to do with a state folder."""
+    """Return every process and mount on the machine that refers to a state directory."""
     found = []
     for entry in Path("/proc").iterdir():
         if not entry.name.isdecimal() or entry.name == str(os.getpid()):

@@ -20,7 +20,12 @@ from outlast.units import NS_PER_S
 
 @dataclass(frozen=True)
 class Happening:
-    """What a run measures. failover: None for whatever the drill expects. busy: the machine was overloaded."""
+    """What a scripted run measures.
+
+    Attributes:
+        failover: Whether a failover happened. None means whatever the drill expects.
+        busy: Whether the machine was overloaded.
+    """
 
     lost: int = 0
     lost_window_s: float = 2.0
@@ -97,7 +102,7 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
 
 @dataclass
 class ScriptedLabs:
-    """Runs each drill file as the script says. runs: the drills and clusters so far, as their files had them."""
+    """Runs each drill file by the script. ``runs`` records the drills and clusters that were read from the files."""
 
     script: Callable[[DrillSpec, ClusterSpec], Happening | RunEnd | None]
     run_s: float = 45.0
@@ -108,7 +113,7 @@ class ScriptedLabs:
     stopped: int = 0
 
     async def run(self, words: Sequence[str]) -> RunEnd:
-        """Return the scripted end. A script that returns None makes the run last until it is cancelled."""
+        """Return the scripted result. If the script returns None, the run lasts until it is cancelled."""
         drill = load_drill_to_run(words[1])
         spec = load_cluster(str(drill.cluster.preset), needs=drill.cluster)
         self.runs.append((drill, spec))

@@ -1,4 +1,4 @@
-"""A running ``outlast serve``, and a way to ask it."""
+"""A running ``outlast serve``, and a client for its API."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ END_S = 30
 
 @dataclass
 class Served:
-    """A running ``outlast serve`` with a lab called ``lab``. state: its state folder; log: all that it said."""
+    """A running ``outlast serve`` with a lab called ``lab``. ``state`` is its state directory, ``log`` its output."""
 
     url: str
     token: str
@@ -31,7 +31,7 @@ class Served:
     pid: int
 
     def ask(self, path: str, body: object = None, **headers: str) -> tuple[int, Any]:
-        """Ask the API from outside any browser."""
+        """Call the API directly, without a browser."""
         data = None if body is None else json.dumps(body).encode()
         sent = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json", **headers}
         request = urllib.request.Request(self.url + path, data, sent)

@@ -1,7 +1,7 @@
-"""Why a test skips: for lack of what this project's own commands bring, or for what this machine cannot do.
+"""The only ways to skip a test.
 
-The first kind fails where a run must be complete: ``.ci/run`` sets ``OUTLAST_TESTS_COMPLETE``. Every skip goes through
-this module.
+A test is skipped either because something that the Makefile installs is missing, or because this machine cannot run
+it. The first kind fails in a run that must be complete, which ``.ci/run`` requests with ``OUTLAST_TESTS_COMPLETE``.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from outlast.systems.programs import missing
 
 COMPLETE = "OUTLAST_TESTS_COMPLETE"
 LACKING = "not provided: "
-"""How the reasons of the first kind begin."""
+"""The prefix of the skip reason when something that could be installed is missing."""
 
 
 def needs(*programs: str) -> pytest.MarkDecorator:
@@ -21,18 +21,18 @@ def needs(*programs: str) -> pytest.MarkDecorator:
 
 
 def unless(lack: str | None) -> pytest.MarkDecorator:
-    """Mark tests that need what ``make systems`` or root provides; lack: why it is not there, None when it is."""
+    """Mark tests that need root or something from ``make systems``. ``lack`` is why it is missing, or None."""
     return pytest.mark.skipif(bool(lack), reason=f"{LACKING}{lack}")
 
 
 def require(lack: str | None) -> None:
-    """Skip the running test when something that ``make systems`` or root provides is lacking."""
+    """Skip the running test if it needs root, or something from ``make systems``, and that is missing."""
     if lack:
         pytest.skip(f"{LACKING}{lack}")
 
 
 def cannot(reason: str | None) -> None:
-    """Skip the running test when this machine, or the system under test, cannot have what it needs."""
+    """Skip the running test because this machine, or the system under test, cannot support it."""
     if reason:
         pytest.skip(reason)
 
@@ -43,7 +43,7 @@ def cannot_mark(condition: bool, reason: str) -> pytest.MarkDecorator:
 
 
 def reason_of(report: pytest.TestReport | pytest.CollectReport) -> str:
-    """Return why a report says skipped, without pytest's own word before it."""
+    """Return the skip reason of a report, without pytest's prefix."""
     _path, _line, words = (
         report.longrepr if isinstance(report.longrepr, tuple) else ("", 0, str(report.longrepr))
     )

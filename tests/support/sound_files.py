@@ -161,7 +161,7 @@ PGPOOL = {"pgpool.conf": _PGPOOL, "postgresql.conf": _POSTGRESQL, "pg_hba.conf":
 
 
 def edited(files, old, new, only=""):
-    """Return the files with a text replaced, in all of them or in those whose name starts with only."""
+    """Return the files with a text replaced, either in all of them or in those whose names start with ``only``."""
     changed = {
         name: text.replace(old, new) if name.startswith(only) else text for name, text in files.items()
     }

@@ -12,7 +12,7 @@ TIMEOUTS = {"connect_timeout": 2, "tcp_user_timeout": 3000, "keepalives_idle": 1
 
 
 def forever(work, pause=0.2):
-    """Run work on a new connection, again after each error."""
+    """Run ``work`` on a new connection, and reconnect after each error."""
     while True:
         with contextlib.suppress(psycopg.Error), psycopg.connect(autocommit=True, **TIMEOUTS) as db:
             work(db)

@@ -1,4 +1,4 @@
-"""A lab of ours as a stranger finds it: a real sshd on each host, forwarded ports, and passwords."""
+"""Makes a lab look like an external cluster, with a real sshd on each host, forwarded ports and passwords."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ grep -ls '^State:.T' /proc/[0-9]*/status
 
 
 def start_patroni(lab: Lab) -> list[str]:
-    """Return what stands for ``systemctl start patroni`` on the hosts of a lab."""
+    """Return the lab's equivalent of ``systemctl start patroni``."""
     from outlast.plugins.patroni.servers import MEMBER_FILE
 
     return [sys.executable, "-c", _START_PATRONI, str(lab.folder / "hosts" / "{node}"), MEMBER_FILE]
@@ -115,7 +115,7 @@ def write_json(path: Path, document: Any) -> str:
 
 
 def passed_of_suite(suite: str, lab: str) -> tuple[int, int]:
-    """Run a suite, print what it found, and return its exit status and how many members passed."""
+    """Run a suite and print its findings. Return its exit status and the number of tests that passed."""
     done = outlast(
         "suite", suite, "--lab", lab, "--set", "workload.append.rate=100/s", "--json", timeout_s=280
     )

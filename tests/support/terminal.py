@@ -29,7 +29,7 @@ class Talk:
         self._seen = 0
 
     def answer(self, question: str, text: str) -> None:
-        """Wait until the program has asked, and answer."""
+        """Wait for a question, and answer it."""
         deadline = time.monotonic() + scaled(QUESTION_TIMEOUT_S)
         while question not in self.said[self._seen :]:
             assert self._read(deadline), f"it never asked {question!r}; it said:\n{self.said}"
@@ -37,13 +37,13 @@ class Talk:
         os.write(self._master, f"{text}\n".encode())
 
     def answers(self, talk: Sequence[tuple[str, str]]) -> None:
-        """Answer question after question."""
+        """Answer several questions in order."""
         for question, text in talk:
             self.answer(question, text)
 
     @property
     def pid(self) -> int:
-        """Of the program."""
+        """The program's process ID."""
         return self._program.pid
 
     def end(self, timeout_s: float = 60.0) -> tuple[int, str]:
@@ -56,7 +56,7 @@ class Talk:
         return self._program.returncode, out.decode()
 
     def _read(self, deadline: float) -> bool:
-        """Take in what the program says; False once it has ended or time is up."""
+        """Read more of the program's output. Return False once it has exited or the time is up."""
         while time.monotonic() < deadline:
             if select.select([self._master], [], [], 0.1)[0]:
                 try:

@@ -15,5 +15,5 @@ def check_command(arguments: Sequence[str]) -> None:
     context = click.Context(outlast_command)
     command = outlast_command.get_command(context, arguments[0])
     assert command is not None, f"there is no command {arguments[0]}"
-    # In a context of its own: a webhook that is chosen there is chosen for no other test.
+    # Use a separate context, so that a webhook option on this line does not affect other tests.
     copy_context().run(command.make_context, arguments[0], list(arguments[1:]), parent=context)

@@ -16,7 +16,7 @@ from outlast.hosts.runtimes import NETNS, LabPlan, runtime
 
 @contextlib.asynccontextmanager
 async def bare_hosts(name: str, addresses: Mapping[str, str]) -> AsyncIterator[list[Host]]:
-    """Give hosts with these names and addresses. All their processes end with the block."""
+    """Yield hosts with these names and addresses. All their processes end with the block."""
     lab = await runtime(NETNS).create(lookup.lab_folder(name), LabPlan("10.77.0.0/24"))
     try:
         yield [await lab.add_host(host, address) for host, address in addresses.items()]

@@ -1,7 +1,7 @@
-"""What a test may ask of a drill that runs beside other tests.
+"""Assertions for drills that run in parallel with other tests.
 
-Several labs on two cores are a busy machine, where the tool rightly refuses to judge by time. Tests that need a
-verdict on time are marked ``alone`` and ask for a plain pass.
+Several labs overload two cores, and Outlast then declares its timing verdicts invalid. A test that needs a timing
+verdict is marked ``alone`` and requires a plain pass.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from outlast.checkers.overload import AsPlanned, is_by_time
 
 
 def assert_sound(findings: Sequence[Mapping[str, Any]]) -> None:
-    """Assert that all findings pass, save those on time that the tool declared invalid for a busy machine."""
+    """Assert that all findings pass, except timing findings that are invalid because the machine was overloaded."""
     judged = [one for one in findings if not _is_excused(one)]
     assert judged, f"nothing was judged: {findings}"
     wrong = [

@@ -1,4 +1,4 @@
-"""Waits of tests: for something to become so, never for time to pass."""
+"""Helpers with which tests wait for a condition instead of sleeping."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from outlast.timeout_scaling import scaled
 T = TypeVar("T")
 POLL_S = 0.01
 WAIT_S = 20.0
-"""On a quiet machine: outlast.timeout_scaling scales it."""
+"""The default timeout on a quiet machine. outlast.timeout_scaling scales it."""
 
 
 def until(look: Callable[[], T], what: str, timeout_s: float = WAIT_S, poll_s: float = POLL_S) -> T:
-    """Return what look() returns once it is true; the test fails when it never is, with what it returned last."""
+    """Poll ``look`` until it returns a true value, and return that. On a timeout, fail with its last result."""
     deadline = time.monotonic() + scaled(timeout_s)
     while not (seen := look()):
         assert time.monotonic() < deadline, f"waited {scaled(timeout_s):g} s for {what}; last seen: {seen!r}"
@@ -26,7 +26,7 @@ def until(look: Callable[[], T], what: str, timeout_s: float = WAIT_S, poll_s: f
 
 
 async def until_async(look: Callable[[], object], what: str, timeout_s: float = WAIT_S) -> None:
-    """Wait as until does, in an event loop that goes on meanwhile; look may be a coroutine function."""
+    """Like ``until``, but without blocking the event loop. ``look`` may be a coroutine function."""
     deadline = time.monotonic() + scaled(timeout_s)
     while True:
         seen = look()
@@ -39,11 +39,11 @@ async def until_async(look: Callable[[], object], what: str, timeout_s: float = 
 
 
 def for_s(span_s: float) -> Callable[[], bool]:
-    """Return a predicate that is true once span_s have passed since now: for what is measured over a span."""
+    """Return a predicate that becomes true after ``span_s`` seconds, for measurements that need a period of time."""
     end = time.monotonic() + span_s
     return lambda: time.monotonic() >= end
 
 
 async def forever() -> None:
-    """Never return: what is cancelled, or killed, in a test."""
+    """Block until the test cancels or kills the caller."""
     await asyncio.Event().wait()

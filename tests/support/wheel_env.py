@@ -20,7 +20,7 @@ def build_wheel(folder: Path) -> Path:
 
 
 def run(command: list[str | Path], folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Run a program in a directory, without the variables that would show it this checkout or this pytest."""
+    """Run a program in a directory, without the environment variables that point to this checkout or this pytest."""
     inherited = {key: value for key, value in os.environ.items() if not key.startswith(("PYTHON", "PYTEST"))}
     return subprocess.run(
         command,

@@ -97,7 +97,7 @@ class BrokerEndpoint(contextlib.ExitStack):
         return self.receive(self.send(Request(api, version, values)))
 
     def send(self, request: Request) -> SentRequest:
-        """Send a request on a connection that has no other under way."""
+        """Send a request on an idle connection."""
         key = _KEYS[request.api]
         kind = load_request_schema(key, request.version)
         body = b"\0" * kind.__flexible__ + schemas.packed(self._built(kind, request.values))

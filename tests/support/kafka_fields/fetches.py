@@ -38,7 +38,7 @@ def fetch_all(kafka: KafkaSession, places: Sequence[tuple[str, dict[str, int]]],
 
 
 def fetch(kafka: KafkaSession, topic: str, asked: dict[str, int] | None = None, **fields: Any) -> Any:
-    """Return the answer for one partition. asked: the partition's fields."""
+    """Return the response for one partition. ``asked`` sets the partition's fields in the request."""
     return fetch_all(kafka, [(topic, asked or {})], **fields).responses[0].partitions[0]
 
 

@@ -19,7 +19,7 @@ BAD_FACTOR, BAD_ASSIGNMENT = "INVALID_REPLICATION_FACTOR", "INVALID_REPLICA_ASSI
 
 
 def codes(results: Any) -> list[str]:
-    """Return the errors of results, and check that each has a sentence if it has room for one."""
+    """Return the errors of the results, and check that each has a message if its version has a field for one."""
     for result in results:
         if result.error_code and hasattr(result, "error_message") and "Delet" not in type(result).__name__:
             assert " " in result.error_message, result
@@ -92,7 +92,10 @@ def create_without_timeout(kafka: KafkaSession) -> object:
 
 
 def last_error_in_1_ms(kafka: KafkaSession, api: str, results: str, **fields: Any) -> str:
-    """A follower polls for what it has forwarded, and that takes longer."""
+    """Send a request to a follower with a timeout of 1 ms, and return its last error.
+
+    A follower polls for the result of a request that it has forwarded, which takes longer than that.
+    """
     return codes(getattr(kafka.send(api, node=kafka.follower, timeout_ms=1, **fields), results))[-1]
 
 

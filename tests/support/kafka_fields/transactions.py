@@ -15,7 +15,7 @@ UNKNOWN_PLACE, UNMAPPED = "UNKNOWN_TOPIC_OR_PARTITION", "INVALID_PRODUCER_ID_MAP
 
 
 def coordinator(kafka: KafkaSession, **fields: Any) -> tuple[str, str]:
-    """Return the error, and whom the answer names."""
+    """Return the error, and the coordinator that the response names."""
     fields.setdefault("key", "k")
     answer = kafka.send("FindCoordinator", **fields)
     names = {(kafka.leader, kafka.cluster.nodes[kafka.leader].kafka): "the leader", (-1, ":-1"): "nobody"}
