@@ -26,7 +26,7 @@ def step(*argv: object) -> list[dict[str, Any]]:
 
 
 async def start(folder: Path, **more: Any) -> CarriedAgent:
-    """Its first folder takes no file, like a full or read-only disk."""
+    """Start an agent whose first journal directory is not writable, like a full or read-only disk."""
     return await CarriedAgent.start(
         "db1", MachineAccess((), PYTHON, journal_folders=("/proc", str(folder)), **more)
     )

@@ -46,7 +46,7 @@ def probe(servers: PlainServers, folder: Path) -> AbstractContextManager[None]:
 
 
 def wait_for(folder: Path, outcome: str, count: int = 1) -> None:
-    """Wait for so many more attempts with this outcome."""
+    """Wait for a number of further attempts with this outcome."""
     since_ns = now_ns()
     until(
         lambda: (

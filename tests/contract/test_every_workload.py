@@ -1,4 +1,4 @@
-"""Our workloads keep the contract that plugins are held to: one of each kind of client."""
+"""The built-in workloads keep the same contract as plugins. One is tested for each kind of client."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What every kind of lab and host must do. A new kind joins by a line in LABS."""
+"""The contract of every kind of lab and host. Add new kinds to LABS."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ async def test_run_returns_output_input_and_exit_status(make_lab: LabMaker) -> N
 
 
 async def test_opening_a_lab_during_a_power_off_finds_the_host_off() -> None:
-    """By a tool that died over it: its request is with the lab's init, and nobody waits for the answer."""
+    """The tool that requested the power-off has died. The lab's init has the request, and nobody awaits the reply."""
     async with netns_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
         for number in range(20):
@@ -265,7 +265,7 @@ async def test_a_closed_port_refuses_the_connection(make_lab: LabMaker) -> None:
 async def test_the_machines_files_cannot_be_written_from_a_lab(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
-        mine = Path(sys.prefix) / "pyvenv.cfg"  # ours to write, outside; and to be seen in any lab
+        mine = Path(sys.prefix) / "pyvenv.cfg"  # writable outside, and visible in every lab
         for where in (lab, host):
             done = await where.run(python("import sys; open(sys.argv[1], 'a')", str(mine)), timeout_s=15)
             assert "Read-only file system" in done.stderr

@@ -23,12 +23,12 @@ pytestmark = [pytest.mark.lab, pytest.mark.alone, pytest.mark.timeout(90)]
 
 SLOW = DiskPace(write_iops=4)
 SLOW_MS = 250.0
-"""The least that a write and its flush take at that pace, with the kernel's slack taken off."""
+"""The minimum time of a write and its flush at that speed, allowing for the kernel's slack."""
 
 
 @contextlib.asynccontextmanager
 async def one_disk(name: str = "slow") -> AsyncIterator[tuple[NetnsLab, Host, Disk]]:
-    """Yield a lab, its host, and the disk of that."""
+    """Yield a lab, its host, and the host's disk."""
     require(disks.unavailable() or throttle.unavailable())
     try:
         lab = await NetnsLab.create(labs_folder() / name, "172.28.0.0/24", disks_for=["h1"])
@@ -129,13 +129,13 @@ async def test_a_new_lab_clears_a_stale_limit_on_its_device() -> None:
         (device,) = throttle.devices(lab.folder)
         record = next((lab.folder / "disks").glob("*.pace"))
         kept = record.read_bytes()
-        record.unlink()  # as if it had been lost: nobody knows of the limit any more
+        record.unlink()  # as if the record of the limit had been lost
         await lab.destroy()
         assert throttle.left([device], lab.folder) != []
         async with one_disk("second") as (_lab, host, _disk):
             assert throttle.left([device], _lab.folder) == []
             assert await took_ms(host) < SLOW_MS / 4
-            # And the first lab, taken down late, leaves alone what is another's by now.
+            # Removing the first lab late must not lift a limit that now belongs to another lab.
             await _disk.set_pace(SLOW)
             record.parent.mkdir(parents=True)
             record.write_bytes(kept)

@@ -28,7 +28,7 @@ LISTS = WORKLOADS["list-append"]
 
 @contextmanager
 def load(server: Server, folder: Path, clients: int = 3, keys: int = 5, **given: object) -> Iterator[None]:
-    """Run list-append in a thread for the length of a with block. keys: many, and nobody waits for another."""
+    """Run list-append in a thread during a with block. With many ``keys``, the clients do not block each other."""
     for statement in LISTS.setup:
         server.query(statement)
     config = WorkerConfig(
@@ -60,7 +60,7 @@ def wait_for(folder: Path, outcome: str, count: int) -> None:
 
 
 def appended(ops: Ops, outcome: Outcome) -> set[tuple[int, int]]:
-    """Return (key, element) of all appends of ops that ended so."""
+    """Return (key, element) for each append in the ops with this outcome."""
     texts = [(ops.payload or ())[op] for op in np.flatnonzero(ops.outcome_is(outcome)).tolist()]
     return {(key, value) for text in texts for f, key, value in json.loads(text or "[]") if f == "append"}
 
@@ -115,7 +115,10 @@ def test_a_commit_that_times_out_is_unknown_and_a_cancelled_sync_wait_is_local(
         wait_for(tmp_path, "info", 2)
 
         def cancelled() -> bool:
-            """Cancel a wait; its client may have given it up just before, so again until one ended by that."""
+            """Cancel a waiting commit.
+
+            Its client may just have timed out, so the caller repeats this until it works.
+            """
             postgres.query(f"SELECT pg_cancel_backend(pid) FROM ({waiting} LIMIT 1) AS one")
             return any(counts.local for counts in live_counts(tmp_path / "ops"))
 

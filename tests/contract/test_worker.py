@@ -69,7 +69,7 @@ class Running:
         wait_for(f"{count} ops {outcome}", lambda: self.count(outcome) >= count)
 
     def finish(self) -> Ops:
-        """Stop it in good order and return its ops."""
+        """Stop the worker cleanly and return its ops."""
         self.process.terminate()
         stderr = self.process.communicate(timeout=scaled(30))[1]
         assert self.process.returncode == 0, stderr.decode()
@@ -223,7 +223,7 @@ def test_a_client_pinned_to_a_standby_is_refused_until_the_promotion(
 
 
 def test_a_host_that_swallows_packets_does_not_hold_up_the_others(postgres: Server, tmp_path: Path) -> None:
-    """The first host accepts connections and says nothing; libpq's non-blocking connect waits for ever."""
+    """The first host accepts connections but never responds, so libpq's non-blocking connect would wait forever."""
     set_up(postgres)
     with socket.socket() as mute:
         mute.bind(("127.0.0.1", 0))
@@ -283,7 +283,7 @@ def sleeps(pid: int) -> int:
 
 @pytest.mark.parametrize("pace", [{"rate_per_s": 10}, {"pause_s": 0.1}])
 def test_a_slow_load_sleeps_between_its_ops(postgres: Server, tmp_path: Path, pace: dict[str, float]) -> None:
-    """An op needs two wake-ups and the wait for a signal one or two more; a tick of 10 ms would need ten."""
+    """An op needs two wake-ups, and the wait for a signal one or two more. Polling every 10 ms would need ten."""
     set_up(postgres)
     with worker(tmp_path, postgres.dsn, clients=1, **pace) as load:
         load.wait_for("ok", 1)

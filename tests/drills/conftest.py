@@ -39,7 +39,7 @@ def _session_state(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(autouse=True)
 def _own_state_folder(_session_state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tests of this folder share a state folder, because they share a lab."""
+    """The tests in this directory share a state directory, because they share a lab."""
     monkeypatch.setenv("OUTLAST_STATE", str(_session_state))
 
 
@@ -51,13 +51,13 @@ def _lab(_session_state: Path) -> Iterator[str]:
 
 @pytest.fixture
 def cluster(_lab: str) -> Cluster:
-    """A running cluster, whole again after whatever the last test did to it."""
+    """A running cluster that has recovered from the previous test."""
     return lookup.attach(_lab)
 
 
 @pytest.fixture
 def store(tmp_path: Path) -> Path:
-    """Where the test's run is stored: below the folder of runs, the only other place that hosts may write to."""
+    """The directory for the test's run. It is under the runs directory, because hosts may write there."""
     return runs_folder() / tmp_path.name
 
 

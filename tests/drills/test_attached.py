@@ -40,7 +40,7 @@ pytestmark = pytest.mark.lab
 async def attached(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, user: str = "", **keys: Any
 ) -> AttachedCluster:
-    """Attach the shared cluster, as somebody knows it who has a connection string and the URL of one Patroni."""
+    """Attach the shared cluster with only a connection string and the URL of one Patroni."""
     await wait_until_ready(cluster, 60)
     nodes = cluster.spec.nodes
     ports = ",".join(str(cluster.lab.published[node.name].port) for node in nodes)

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.lab
 
 @contextlib.asynccontextmanager
 async def restored(cluster: Cluster) -> AsyncIterator[PatroniCluster]:
-    """Give a whole cluster to provoke something on, and wait until it is whole again."""
+    """Yield a healthy cluster for the test to break, and afterwards wait until it is healthy again."""
     assert isinstance(cluster, PatroniCluster)
     await wait_until_ready(cluster, 60)
     try:
@@ -34,7 +34,7 @@ async def restored(cluster: Cluster) -> AsyncIterator[PatroniCluster]:
 
 
 async def trouble(cluster: Cluster, check: str, words: str) -> Diagnosis:
-    """Wait until the doctor finds it: what was provoked takes a moment to show."""
+    """Wait until the doctor finds the problem, which can take a moment to appear."""
     found: list[Diagnosis] = []
 
     async def missing() -> str:
@@ -123,7 +123,7 @@ async def test_a_stalled_replication_is_found(cluster: Cluster) -> None:
 
 
 async def test_rows_that_differ_on_one_node_are_found(cluster: Cluster) -> None:
-    """The block of a table is overwritten on a standby with that of an older state: no checksum can tell."""
+    """A table's block on a standby is overwritten with an older version of itself, which no checksum detects."""
     async with restored(cluster) as up:
         primary = await up.primary()
         assert primary is not None
@@ -148,7 +148,7 @@ async def test_rows_that_differ_on_one_node_are_found(cluster: Cluster) -> None:
 
 
 async def _rewrite(up: PatroniCluster, node: str, path: str) -> None:
-    """Empty a table's file below a stopped standby; start it again."""
+    """Stop a standby, empty a table's file, and start the standby again."""
     host = up.lab.hosts[node]
     await until_settled(up, node)
     (manager,) = await up.process_ids(node, "patroni")
@@ -190,7 +190,7 @@ async def test_a_published_port_that_another_program_holds_is_found(cluster: Clu
 
 
 async def test_a_full_disk_is_found(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    # What it takes to be full is moved; tests/e2e/test_bad_days.py fills a real one.
+    # This test raises the threshold. tests/e2e/test_bad_days.py fills a real disk.
     free = shutil.disk_usage(cluster.lab.folder).free
     monkeypatch.setattr(examinations, "DISK_BYTES_MIN", free * 2)
     async with restored(cluster) as up:

@@ -39,7 +39,7 @@ async def troubles(cluster: Cluster) -> list[str]:
 
 
 async def found(cluster: Cluster, check: str, words: str) -> None:
-    """Wait until the doctor finds it, with a remedy."""
+    """Wait until the doctor reports the problem with a remedy."""
 
     async def lacking() -> str:
         seen = [one for one in await examine(cluster) if one.state is CheckState.BAD]

@@ -156,7 +156,7 @@ async def test_a_counter_that_skips_is_out_of_bounds(run: Any, cluster: Cluster,
 
 
 async def meddle(cluster: Cluster, store: Path, query: str, times: int = 1) -> None:
-    """Change the data at the primary in the middle of a run, past its clients."""
+    """Change the data directly on the primary in the middle of a run, bypassing the workload."""
     assert isinstance(cluster, HasServers)
 
     async def enough_acks() -> str:

@@ -1,4 +1,4 @@
-"""A lab whose primary has moved is handed on only if its nodes are interchangeable."""
+"""A lab whose primary has moved is reused only if its nodes are interchangeable."""
 
 import shutil
 import tempfile

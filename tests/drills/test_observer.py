@@ -1,4 +1,4 @@
-"""The observer sees a node fall silent when it does, also one whose connections stay open."""
+"""The observer notices promptly when a node stops responding, even if its connections stay open."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.systems.wait import wait_for
 pytestmark = pytest.mark.lab
 
 SEEN_WITHIN_S = 4.0
-"""Without a bound on a query whose server is stopped it took psycopg over eight seconds to give up."""
+"""Without a timeout of the observer's own, psycopg needs over eight seconds to give up on a stopped server."""
 
 
 async def test_a_stopped_server_is_seen_while_its_connection_stays_open(cluster: Cluster) -> None:

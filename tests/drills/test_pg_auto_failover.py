@@ -59,7 +59,7 @@ async def test_the_highest_priority_standby_takes_over_and_the_old_primary_is_re
     cluster: PgAutoFailoverCluster, run: Runner
 ) -> None:
     outcome = await run(LOST_PRIMARY)
-    # How long it took is the machine's business today, and judged where the machine is quiet.
+    # The outage depends on the machine's load, so it is checked only in tests that run alone.
     assert_sound([one for one in outcome.document.findings if one["name"] != "outage"])
     assert findings(outcome)["by_priority"] == "pass: promoted by priority: postgres-replica1 (90)"
     log = cluster.lab.hosts["postgres-primary"].folder / keeper.LOG

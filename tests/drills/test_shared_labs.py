@@ -1,4 +1,4 @@
-"""A lab is handed on only while it is as it was when it started."""
+"""A lab is reused only if it is still in its initial state."""
 
 import json
 import tempfile

@@ -38,7 +38,7 @@ Act = Callable[[Cluster], Awaitable[None]]
 async def soaked(
     cluster: Cluster, folder: Path, logs: Path, times: SoakTimes, act: Act | None = None
 ) -> RunResult:
-    """Run a soak; act does something behind its back once there are some rows."""
+    """Run a soak, and call ``act`` to interfere with it once there are some rows."""
 
     async def acting() -> None:
         async def few() -> str:
@@ -164,7 +164,7 @@ async def test_a_row_that_differs_on_one_node_alone_is_named_with_that_node(
         assert isinstance(cluster, HasServers)
         servers = cluster
 
-        async def is_updated() -> bool:  # then no page of its is written again
+        async def is_updated() -> bool:  # after that, its page is not written again
             query = b"SELECT operation_type FROM test_data WHERE test_value = 'write_batch_1-row_3'"
             connection = await servers.connect("pg-node-3", database=cluster.spec.database)
             async with connection:
@@ -219,7 +219,7 @@ def test_a_soak_that_is_stopped_leaves_its_files_a_verdict_and_no_lab(tmp_path: 
 async def test_outlasts_memory_does_not_grow_with_the_length_of_a_soak(
     cluster: Cluster, store: Path, tmp_path: Path
 ) -> None:
-    """Looks come a hundred times as often as in a real soak, so that 30 s stand for an hour."""
+    """Samples are taken a hundred times as often as in a real soak, so that 30 s stand for an hour."""
     sizes: list[int] = []
 
     def resident() -> int:

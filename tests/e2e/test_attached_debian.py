@@ -45,7 +45,7 @@ async def boot(lab: Lab, name: str, address: str, set_up: str, daemon: str) -> N
 
 
 async def set_up_pg_auto_failover(lab: Lab) -> tuple[list[str], list[str]]:
-    """Returns what is attached, and the dcs."""
+    """Set the cluster up, and return the target to attach and the DCS."""
     plain = f"--auth trust --no-ssl --pgctl {BIN}/pg_ctl --pgport 5432"
     await boot(
         lab, "monitor", MONITOR, f"pg_autoctl create monitor {plain} --hostname {MONITOR}", "pg_autoctl run"
@@ -59,7 +59,7 @@ async def set_up_pg_auto_failover(lab: Lab) -> tuple[list[str], list[str]]:
 
 
 async def set_up_repmgr(lab: Lab) -> tuple[list[str], list[str]]:
-    """Returns what is attached, and the dcs."""
+    """Set the cluster up, and return the target to attach and the DCS."""
     for number, (name, address) in enumerate(NODES.items(), start=1):
         repmgr = "repmgr -f $HOME/repmgr.conf"
         config = f"""cat >repmgr.conf <<END

@@ -49,7 +49,7 @@ pytestmark = [
 ]
 
 UNDONE_S = 60.0
-"""What the dead man's switch promises, on any machine."""
+"""The time within which the dead man's switch must undo a fault, on any machine."""
 
 
 @dataclass
@@ -324,7 +324,7 @@ def test_a_suite_passes_over_ssh(staging: Staging, suite: str, ran: int) -> None
 
 
 def test_a_fault_is_undone_when_outlast_stops_responding(staging: Staging) -> None:
-    """To the agent a stopped tool looks like a cut cable or a crashed machine: the connection stays open."""
+    """To the agent, a stopped Outlast looks like a cut cable or a crashed machine: the connection stays open."""
     staging.attach()
     with staging.drill("host_frozen", staging.spare()) as tool:
         until(lambda: "table" in staging.traces(), "the fault")

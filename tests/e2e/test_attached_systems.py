@@ -1,4 +1,4 @@
-"""Other clusters than our Patroni, attached from a host beside them, which sees their own addresses."""
+"""Clusters other than Outlast's Patroni, attached from a neighbouring host that can reach their addresses."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ def sql(text: str, user: str, node: str | None = None) -> str:
 
 
 def archive_is(user: str) -> Any:
-    """Return what doctor makes of the archive."""
+    """Return the doctor's result for the archive."""
     checks = outlast("doctor", "--lab", "kept", "--json", user=user).json["checks"]
     return next(one["state"] for one in checks if one["check"] == "archive")
 
@@ -101,7 +101,7 @@ def test_invalid_restores_are_refused_and_broken_archives_are_detected(user: str
             if fault == "archive_silent":
                 assert archive_is(user) == "bad"
             assert outlast("heal", user=user).code == 0
-            again = outlast("backup", "--type", "incr", "--json", user=user)  # what is after it restores
+            again = outlast("backup", "--type", "incr", "--json", user=user)  # later states can be restored
             assert (again.code, again.json["type"]) == (0, "incr"), again.err
             assert archive_is(user) == "ok"
         assert outlast("restore", user=user).code == 0

@@ -1,6 +1,6 @@
-"""What goes wrong while a cluster comes up ends in bounded time, with the reason, and leaves nothing.
+"""A failure during start-up is reported with its reason in bounded time, and leaves nothing behind.
 
-The disk that is full is a small tmpfs on the state folder, in a mount namespace that ends with the test.
+The full disk is a small tmpfs on the state directory, in a mount namespace that ends with the test.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def failing(*sets: str) -> tuple[str, float]:
-    """Bring a cluster up that cannot come up; return the error and the seconds it took. Nothing may stay."""
+    """Start a cluster that must fail, and check that nothing remains. Return the error and the seconds it took."""
     start = now_ns()
     with pytest.raises(ClusterError) as caught:
         await lifecycle.bring_up(load_cluster("patroni", sets), "bad", lambda _words: None, keep=True)

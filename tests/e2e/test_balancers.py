@@ -1,4 +1,4 @@
-"""The cluster manager's nine steps, from outside: the simple file and the one with two balancers, as they are."""
+"""The cluster manager's nine steps from the command line, with the simple file and the one with two balancers."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def manager(*words: str) -> Done:
 
 
 def psql(port: int, passfile: str, sql: str, database: str = "testdb") -> str:
-    """Ask a published port as anybody on this machine would."""
+    """Run a query through a published port, as any local client would."""
     conninfo = (
         f"host=localhost port={port} user=postgres dbname={database} passfile={passfile} connect_timeout=5"
     )
@@ -53,7 +53,7 @@ def psql(port: int, passfile: str, sql: str, database: str = "testdb") -> str:
 def nine_steps(file: Path) -> None:
     document = json.loads(file.read_text())
     balancers = document["balancers"]
-    # 1: the configuration is read, and says what is in it.
+    # 1: the configuration is read and summarised.
     read = manager("--status", "--config", str(file))
     assert read.code == 1, "nothing is up yet"
     assert f"Configuration loaded: {document['cluster_name']}" in read.out
@@ -115,7 +115,7 @@ def nine_steps(file: Path) -> None:
             == "t"
         )
     finally:
-        # 8: each removal is told.
+        # 8: each removal is reported.
         destroy = manager("--destroy")
     assert destroy.code == 0, destroy.err
     for one in balancers:

@@ -23,7 +23,7 @@ def shell(script: str, folder: Path, environment: Mapping[str, str]) -> None:
 
 
 def assert_kept(reports: Path) -> None:
-    """Whoever opens the job finds the verdict and a page."""
+    """Check that the job's artifacts include the verdict and an HTML report."""
     assert 'failures="0"' in (reports / "verdicts.xml").read_text()
     assert len(list(reports.glob("*postgres-kill*.html"))) == 1
 

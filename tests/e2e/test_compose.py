@@ -1,6 +1,6 @@
-"""A project that ``outlast export compose`` has written comes up by Compose alone, is watched, and fails over.
+"""A project from ``outlast export compose`` starts with plain Compose, is monitored, and fails over.
 
-Outlast starts and attaches it as it would anybody's.
+Outlast starts and attaches it like any other project.
 """
 
 from __future__ import annotations

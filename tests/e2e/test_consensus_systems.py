@@ -15,7 +15,7 @@ MESSAGES = [b"message %d" % number for number in range(50)]
 
 
 def through_a_client_of_the_machine(ports: set[int]) -> list[bytes]:
-    """Produce and consume with librdkafka by one published port, once it has been told of all others."""
+    """Produce and consume with librdkafka through one published port, after it has discovered the others."""
     from confluent_kafka import Consumer, Producer, TopicPartition
 
     failed: list[object] = []
@@ -46,7 +46,7 @@ def through_a_client_of_the_machine(ports: set[int]) -> list[bytes]:
 
 
 def the_machine_reaches_every_member(ports: set[int]) -> None:
-    """Whichever published port a client is given, it is told all of them, finds the leader and gets its messages."""
+    """A client that is given any published port discovers the others, finds the leader and gets its messages."""
     assert through_a_client_of_the_machine(ports) == MESSAGES
     if which("kcat"):
         words = [

@@ -1,4 +1,4 @@
-"""Labs of containers, from outside: one cluster for all that ``make test-all`` asks, drills for ``make proof``."""
+"""Docker labs from the command line. ``make test-all`` uses one shared cluster, and ``make proof`` runs drills."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def test_docker_publishes_a_balancer_cluster_on_its_configured_ports() -> None:
         assert "3 rows" in subprocess.run(asked, capture_output=True, text=True, check=True).stdout
         with psycopg.connect(f"{own} port=15433") as connection:
             assert outlast("inject", "host_frozen", "--on", "replica1").code == 0
-            with pytest.raises(psycopg.OperationalError):  # and no wait for ever: loopback never dies
+            with pytest.raises(psycopg.OperationalError):  # it must not hang either
                 connection.execute("SELECT 1")
     finally:
         assert outlast("down", "--json").json["residue"] == []
@@ -160,7 +160,7 @@ def test_a_daemon_restart_during_a_drill_is_reported_and_leaves_nothing(tmp_path
 
 
 def is_unended_outage(check: dict[str, str]) -> bool:
-    """A server that restarts slowly may still be replaced just as the load ends, and that outage has no length."""
+    """Whether the last outage never ended. A server that restarts slowly may be replaced just as the load ends."""
     return check["name"] == "outage" and "last outage is unknown" in check["summary"]
 
 

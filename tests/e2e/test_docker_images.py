@@ -1,4 +1,4 @@
-"""Labs in containers of real images: ours from its Dockerfile, and ones that a user might have."""
+"""Labs in containers of real images: Outlast's own, and ones that a user might have."""
 
 from __future__ import annotations
 

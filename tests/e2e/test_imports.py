@@ -1,4 +1,4 @@
-"""Configurations as people have them: imported, brought up, and a drill passed on each."""
+"""Typical user configurations are imported and started, and each passes a drill."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 def drilled(
     tmp_path: Path, *files: str, drill: str = "primary-power-off", sets: tuple[str, ...] = ()
 ) -> None:
-    """Import files, and have a drill pass on what they come to."""
+    """Import the files, and check that the resulting cluster passes a drill."""
     cluster = tmp_path / "cluster.yaml"
     made = outlast("import", *(str(IMPORTS / name) for name in files), "-o", str(cluster))
     assert made.code == 0, made.err

@@ -1,4 +1,4 @@
-"""Faults by hand on a lab that is up: injected by one process, healed by another, whatever died in between."""
+"""Manual faults on a running lab: one process injects and another heals, whatever died in between."""
 
 from __future__ import annotations
 

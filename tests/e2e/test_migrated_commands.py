@@ -37,7 +37,7 @@ class Line:
 
 
 def shell(line: str) -> str:
-    """Type a line as a person would, with our programs and PostgreSQL's on the path; returns what it prints."""
+    """Run a shell line with Outlast's and PostgreSQL's programs on PATH, and return its output."""
     programs = (Path(sys.executable).parent, Path(find(None).program("psql")).parent)
     path = os.pathsep.join((*map(str, programs), os.environ["PATH"]))
     done = subprocess.run(
@@ -288,7 +288,7 @@ def test_patroni_can_be_operated_as_with_patronictl(tmp_path: Path, monkeypatch:
 
 
 def test_logs_are_followed_until_ctrl_c_and_a_stopped_primary_is_replaced_and_starts_again() -> None:
-    """With logging_collector on, as most people's servers have it: they write where they will."""
+    """logging_collector is on, as on most real servers, so PostgreSQL chooses its own log files."""
     with brought_up("patroni", "--set", "postgresql.parameters.logging_collector=on"):
         logs = {one["log"]: one for one in outlast("logs", "pg-node-2", "--json").json["logs"]}
         assert "/data/" in logs["postgresql"]["path"]

@@ -1,4 +1,4 @@
-"""A watched lab from outside: real Prometheus and Alertmanager, through a failover, and every panel of a dashboard."""
+"""A monitored lab with real Prometheus and Alertmanager: a failover, and every panel of a dashboard."""
 
 from __future__ import annotations
 
@@ -45,13 +45,13 @@ def _state(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(autouse=True)
 def _own_state_folder(_state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tests of this file share a state folder, because they share a lab."""
+    """The tests in this file share a state directory, because they share a lab."""
     monkeypatch.setenv("OUTLAST_STATE", str(_state))
 
 
 @pytest.fixture(scope="module")
 def ports(_state: Path) -> Iterator[dict[str, int]]:
-    """The published ports of a watched lab, by node."""
+    """The published ports of a monitored lab, by node."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("OUTLAST_STATE", str(_state))
         up = outlast(
@@ -156,7 +156,7 @@ async def test_user_rules_fire_on_a_fault_and_missing_series_are_reported(
 
 @pytest.mark.slow
 def test_metrics_stay_available_through_a_failover(ports: dict[str, int]) -> None:
-    """Scraped once a second from outside: never over two scrapes without an answer, and none slow."""
+    """With one scrape a second, at most two in a row go unanswered, and none is slow."""
     took: list[float] = []
     missed: list[int] = [0]
     seen: list[str] = []
@@ -207,7 +207,7 @@ def test_every_panel_of_this_systems_dashboards_has_data(ports: dict[str, int]) 
                     until(shows, f"{board.title}: {panel.title}: {query.expr}", 60)
     finally:
         drill.wait(scaled(120))
-    with pytest.raises(AssertionError):  # an unknown metric is no error to Prometheus, but it is to us
+    with pytest.raises(AssertionError):  # Prometheus accepts an unknown metric, but this test must not
         until(lambda: ask(ports["prometheus"], "outlast_no_such_metric"), "nothing", 1)
 
 
@@ -225,7 +225,7 @@ def test_failovers_alerts_and_the_verdict_are_posted_and_signed(
             self.end_headers()
 
         def log_message(self, format: str, *args: object) -> None:
-            """Say nothing."""
+            """Suppress the request log."""
 
     monkeypatch.setenv("OUTLAST_WEBHOOK_SECRET", "quiet")
     server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)

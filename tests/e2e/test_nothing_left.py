@@ -1,4 +1,4 @@
-"""Whatever dies, and whenever: nothing stays on the machine.
+"""Nothing is left on the machine, whichever process dies and whenever it does.
 
 Each case starts the program, kills the tool or the lab's init with SIGKILL at a moment chosen from a seed, runs
 ``outlast down --all``, and searches the machine: processes and mounts that have to do with the state folder, and the
@@ -81,7 +81,7 @@ def test_sigkill_at_any_moment_leaves_nothing(case: int, tmp_path: Path) -> None
 
 
 def says(tool: subprocess.Popen[bytes], out: Path, words: str) -> None:
-    """Wait until the tool has said these words."""
+    """Wait until Outlast has printed this text."""
 
     def said() -> bool:
         assert tool.poll() is None, out.read_text()

@@ -1,4 +1,4 @@
-"""What an operator does to a cluster that runs, from outside: a node more and less, reseed, maintenance, settings."""
+"""Operations on a running cluster: adding and removing a node, reseeding, maintenance and settings."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_a_node_joins_under_load_holds_the_same_rows_and_leaves_without_a_trace(
     assert judged.code == 0, err
     assert (judged.json["acked_lost"], judged.json["replicas_equal"]) == (0, True)
     stored = (Path(judged.json["store"]) / "run.json").read_text()
-    assert "pg-node-4" in stored  # the final read has looked at it too
+    assert "pg-node-4" in stored  # the final read covered it too
     assert nodes()["pg-node-4"]["slot_active"] is True
     refused(outlast("add-node", "pg-node-4"), "host pg-node-4 already exists", 64)
     taken = str(nodes()["pg-node-1"]["published_port"])
@@ -77,7 +77,7 @@ def test_a_node_joins_under_load_holds_the_same_rows_and_leaves_without_a_trace(
 def test_a_damaged_standby_is_reseeded_and_the_primary_is_not(lab: str) -> None:
     refused(outlast("reseed", "pg-node-1"), "is the primary")
     refused(outlast("reseed", "pg-node-7"), "unknown node pg-node-7", 64)
-    # Its server cannot start: the file that says what it is made of is gone.
+    # Without pg_control, its server cannot start.
     gone = "pkill -KILL -x patroni; pkill -KILL -x postgres; sleep 1; rm $0/data/global/pg_control"
     folder = outlast("logs", "pg-node-3", "--json").json["logs"][0]["path"].removesuffix("/log/patroni.log")
     outlast("exec", "pg-node-3", "sh", "-c", gone, folder)

@@ -36,7 +36,7 @@ def test_steps_pass_until_the_first_failing_one(tmp_path: Path) -> None:
 
 
 def passes(folder: Path, text: str, *words: str) -> None:
-    """Run a specification of our own; all of it must hold."""
+    """Run one of Outlast's own specifications, which must pass."""
     (folder / "own.pgaf").write_text(text)
     done = outlast("drill", str(folder / "own.pgaf"), "--tap", *words, timeout_s=280)
     assert done.code == 0, done.out + done.err

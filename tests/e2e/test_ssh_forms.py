@@ -18,7 +18,7 @@ pytestmark = [skips.needs("sshd", "ssh"), skips.unless("sshd needs root" if os.g
 
 @pytest.fixture
 def port(tmp_path):
-    """That of an sshd on ::1, which admits the key ``user`` in the test's directory."""
+    """The port of an sshd on ::1 that accepts the key ``user`` in the test's directory."""
     try:
         with socket.create_server(("::1", 0), family=socket.AF_INET6) as server:
             port = server.getsockname()[1]

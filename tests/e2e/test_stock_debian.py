@@ -1,4 +1,4 @@
-"""The wheel on a minimal Debian, as an ordinary user: nothing of the developers' machines is there to help."""
+"""The wheel works for an ordinary user on a minimal Debian, which has none of a developer's tools."""
 
 from __future__ import annotations
 

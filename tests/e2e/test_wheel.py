@@ -14,7 +14,7 @@ from wheel_env import build_wheel, run, succeed
 import outlast
 
 ENVIRONMENT_MB_MAX = 400
-"""What an environment may take on disk: 627 MB before there were extras."""
+"""The limit on the environment's size. With all extras it would be about 627 MB."""
 
 PROJECT = """
 import psycopg, pytest
@@ -62,7 +62,7 @@ def test_a_missing_extra_is_reported_with_its_install_command(installed: Path, t
 
 
 def test_the_environment_stays_small(installed: Path) -> None:
-    """A dependency that weighs more than it gives is noticed here."""
+    """This catches a heavy new dependency."""
     files = (path for path in installed.parent.rglob("*") if path.is_file() and not path.is_symlink())
     size_mb = sum(path.stat().st_blocks * 512 for path in files) / 1e6
     assert size_mb < ENVIRONMENT_MB_MAX

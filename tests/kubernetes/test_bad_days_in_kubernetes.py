@@ -1,4 +1,4 @@
-"""Trouble on the way into Kubernetes is never a pass and never the database's fault, and leaves nothing behind."""
+"""A failure to reach Kubernetes is never a pass, is never blamed on the database, and leaves nothing behind."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ SIGNS = {
     "net_blackhole": "table ",
     "process_pause": "/proc/",
 }
-"""What shows that the test can see each fault that lasts."""
+"""For each lasting fault, the evidence that the test can see it."""
 
 
 @pytest.fixture(autouse=True)

@@ -19,8 +19,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.alone, pytest.mark.timeout(900), need
 def test_an_assessment_of_files_as_written_completes(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(FILES, tmp_path / "files"))
     spec = load_cluster(".")
-    # To be short, it tests one failure and accepts the loss, which needs no fix. Skipping failures rules out a pass.
-    # The README's test runs the whole list, and a fix, on the same files.
+    # To save time, this tests one failure and accepts the loss, which needs no fix. Skipping failures rules out a
+    # pass. The README's test runs the whole list, and a fix, on the same files.
     others = {failure.drill.name for failure in system(spec.system).failures(spec)} - {PARTITION}
     options = ["--rpo=1000", "--no-simulate", "--json", *(f"--skip={name}" for name in sorted(others))]
 

@@ -1,6 +1,6 @@
-"""Histories broken on purpose, one way each: a checker that cannot fail is a defect.
+"""Histories with one planted defect each, to show that every checker can fail.
 
-Each test breaks the same clean failover in one place and asks that the checker fails and names the op.
+Each test breaks the same clean failover in one place, and requires the checker to fail and to name the op.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The checker of change streams finds each anomaly with its cause, and accuses nobody of what is allowed."""
+"""The change stream checker finds each anomaly with its cause, and accepts what is allowed."""
 
 from __future__ import annotations
 

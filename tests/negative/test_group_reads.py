@@ -1,4 +1,4 @@
-"""What a consumer group must never do is found: in histories, and on a real coordinator that was broken on purpose."""
+"""The consumer group checker finds violations, both in histories and on a deliberately broken coordinator."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_a_group_that_read_nothing_is_invalid() -> None:
 
 
 def load(folder: Path) -> Finding:
-    """Run a group of three on a cluster of one node; return what the checker says."""
+    """Run a group of three on a one-node cluster, and return the checker's result."""
     params, stop_ns = {"members": 3, "partitions": 6}, now_ns() + 4 * NS_PER_S
     history = load_one_node(
         folder, "log-group", lambda _: False, stop_ns=stop_ns, params=params, pause_s=0.01
@@ -70,7 +70,7 @@ def load(folder: Path) -> Finding:
 
 
 def forget_members(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Have each hundredth heartbeat find its member gone, so that partitions change hands."""
+    """Make every hundredth heartbeat find its member gone, so that partitions are reassigned."""
     heartbeat: Callable[[Rebalance, Heartbeat, float], Reply] = Rebalance._heartbeat
     count = itertools.count(1)
 

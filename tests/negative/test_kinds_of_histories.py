@@ -1,6 +1,7 @@
-"""Small histories of the kinds that Elle's, AWDIT's and IsoVista's own tests hold: each level and anomaly as they say.
+"""Small histories modelled on the tests of Elle, AWDIT and IsoVista get the levels and anomalies that those expect.
 
-The histories are ours; what each of those tests means is in its name. wx1 writes 1 to x, ax1 appends it, rx1,2 reads x.
+The histories were written for Outlast, from the names of those tests. In their notation, wx1 writes 1 to x, ax1
+appends 1 to x, and rx1,2 reads [1, 2] from x.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ ENDS = {"": Outcome.OK, "fail ": Outcome.FAIL, "info ": Outcome.INFO}
 
 
 def judge(model: str, text: str, level: str, *, together: bool) -> Finding:
-    """Judge transactions, one a line: ``process: ax1 rx1,2 ry``; together: each process' first ones overlap."""
+    """Check transactions, one per line: ``process: ax1 rx1,2 ry``.
+
+    With ``together``, the first transactions of all processes overlap.
+    """
     pairer = EventPairer()
     lines = [line.split(": ") for line in text.strip().splitlines()]
     if together:

@@ -1,4 +1,4 @@
-"""What Kafka's transactions must never do is found: in histories, and on a real broker that was broken on purpose."""
+"""The checker of Kafka transactions finds violations, both in histories and on a deliberately broken broker."""
 
 from __future__ import annotations
 
@@ -32,7 +32,12 @@ def op(event: str, number: int, partitions: Sequence[int] = (0,), **told: Any) -
 def judge(
     ops: Sequence[str], first: Sequence[int], second: Sequence[int] = (), copied: Sequence[int] = ()
 ) -> Finding:
-    """first, second: what two partitions hold, from offset 0 on. copied: the numbers of the first that have a copy."""
+    """Return a history of two partitions.
+
+    Args:
+        first, second: The contents of the partitions, from offset 0.
+        copied: The numbers in the first partition that have a copy.
+    """
     logs = first, second, [copy_of(number, 0, 2) for number in copied]
     read = {at: (np.array(log, dtype=np.int64), np.arange(len(log))) for at, log in enumerate(logs)}
     history = History(sketch("\n".join(ops)), final=FinalRead("", 0, 0, 0, contents_of(read, WORKLOAD), ()))

@@ -32,12 +32,14 @@ CAUSAL_CYCLE = [
 ]
 STALE_READ = [[["w", "x", -1]], [], [["r", "x", "X"]]]
 TURNING_READS = [[["w", "x", -1]], [["w", "x", -2]], [["r", "x", -2]], [["r", "x", -1]], [["r", "x", -2]]]
-"""By client; what an empty one separates comes one after the other. X, Y: what x and y hold."""
+"""Transactions by client. An empty one separates those that run in sequence. X and Y are the values of x and y."""
 
 
 def among_others(planted: list[list[list[Any]]], *, at_once: int) -> Ops:
-    """Put transactions in the middle of pairs that overlap and read and write the same keys. at_once: how many of them
-    overlap, before the others follow one by one."""
+    """Plant transactions among overlapping pairs that read and write the same keys.
+
+    The first ``at_once`` of the planted transactions overlap, and the others follow one by one.
+    """
     rng = random.Random(7)
     held: dict[str, int | None] = dict.fromkeys("abcdefxy")
     lines: list[str] = []

@@ -1,6 +1,6 @@
-"""For each anomaly a history that has it, and nothing that it does not bring with it.
+"""For each anomaly, a history that has only that anomaly and those that it implies.
 
-Each is put among clean transactions on other keys, before and after, and must be found there all the same.
+Each is placed between clean transactions on other keys, and must still be found.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from outlast.history.op import Ops
 from outlast.history.sketch import sketch
 from outlast.testing.simulated_history import serial_history
 
-# Transactions that overlap all begin together (invoke) and then end; "does" is one after another.
+# Overlapping transactions are all invoked first and then end. Those written with "does" run in sequence.
 TOGETHER = "0 invoke txn\n1 invoke txn\n2 invoke txn\n3 invoke txn\n"
 
 LIST_APPEND = {
@@ -28,13 +28,13 @@ LIST_APPEND = {
         TOGETHER
         + '0 ok txn [["append","x",1],["append","y",1]]\n1 ok txn [["append","x",2],["append","y",2]]\n'
         '2 ok txn [["r","x",[1,2]]]\n3 ok txn [["r","y",[2,1]]]',
-        # Two readers of half the writes are anti-dependencies too, but G0 is worse and the same cycle.
+        # The two partial reads are anti-dependencies too, but they form the same cycle, and G0 is worse.
         {"G0": 1},
     ),
     "G1a": ('0 fails txn [["append","x",1]]\n1 does txn [["r","x",[1]]]', {"G1a": 1}),
     "G1b": (
         '0 invoke txn\n1 invoke txn\n0 ok txn [["append","x",1],["append","x",2]]\n1 ok txn [["r","x",[1]]]',
-        # Who sees the first append of a transaction misses its second: a G-single, as Elle has it too.
+        # A reader sees a transaction's first append but misses its second. Elle also calls this G-single.
         {"G1b": 1, "G-single": 1},
     ),
     "G1c": (
@@ -206,7 +206,7 @@ def test_anomaly_is_found_and_nothing_else(model: str, anomaly: str) -> None:
 @pytest.mark.parametrize(("model", "anomaly"), CASES)
 def test_levels_that_allow_it_pass(model: str, anomaly: str) -> None:
     text, expected = history_of(model, anomaly)
-    for level in set(LEVELS) - set(BY_SIGHT):  # what those forbid is said in other words
+    for level in set(LEVELS) - set(BY_SIGHT):  # those levels name their anomalies differently
         finding = judge(model, sketch(text), level)
         fails = bool(PROSCRIBED[level] & set(expected))
         if "no-serial-order-realtime" in expected:  # nor is there an order for snapshots
@@ -275,7 +275,7 @@ def _moved(text: str) -> str:
 
 
 def _clean(model: str, seed: int, shift: int = 0) -> str:
-    """Return a clean history as a sketch, on keys and processes of its own: shift tells two apart."""
+    """Return a clean history as a sketch. Histories with a different ``shift`` share no keys or processes."""
     ops = serial_history(30, lists=model == "list-append", seed=seed, ok_share=1.0)
     assert ops.payload is not None
     events = []

@@ -1,6 +1,6 @@
-"""What the models of single objects mean, by brute force: every order is tried, and nothing is taken from the checkers.
+"""Brute-force definitions of the single-object models. They try every order, and share no code with the checkers.
 
-levels.py has the levels of transactions. Source: Herlihy and Wing, "Linearizability" (TOPLAS 1990).
+levels.py defines the isolation levels. Source: Herlihy and Wing, "Linearizability" (TOPLAS 1990).
 """
 
 from __future__ import annotations
@@ -14,8 +14,13 @@ ILLEGAL = object()
 
 @dataclass(frozen=True)
 class Op:
-    """One operation. begin, end: positions; end None when it never ended. ok: whether it was acknowledged; one
-    that was not may take effect at any later time, or never. key: of the object."""
+    """One operation.
+
+    Attributes:
+        begin, end: Positions in the history. ``end`` is None if it never ended.
+        ok: Whether it was acknowledged. If not, it may take effect at any later time, or never.
+        key: The object that it acts on.
+    """
 
     f: str
     value: Any
@@ -26,12 +31,12 @@ class Op:
 
 
 def same(a: object, b: object) -> bool:
-    """Whether two values are one: 1, 1.0 and true are three."""
+    """Whether two values are equal in type and value: 1, 1.0 and true all differ."""
     return type(a) is type(b) and a == b
 
 
 def register(state: Any, f: str, value: Any, ok: bool) -> Any:
-    """A register, with compare-and-set; an answer of nil says nothing."""
+    """A register with compare-and-set. A read of nil is compatible with any state."""
     if f == "write":
         return value
     if f == "cas":
@@ -40,7 +45,7 @@ def register(state: Any, f: str, value: Any, ok: bool) -> Any:
 
 
 def queue(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
-    """First in, first out; an answer of nil means empty, or is an element."""
+    """A FIFO queue. A result of nil means either that it is empty or that the element is nil."""
     if f == "enqueue":
         return (*state, value)
     if not ok:
@@ -51,7 +56,7 @@ def queue(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
 
 
 def members(state: frozenset[Any], f: str, value: Any, ok: bool) -> Any:
-    """A set, read whole."""
+    """A set whose reads return all its elements."""
     if f == "add":
         return state | {value}
     if f == "remove":
@@ -60,7 +65,6 @@ def members(state: frozenset[Any], f: str, value: Any, ok: bool) -> Any:
 
 
 def counter(state: int, f: str, value: Any, ok: bool) -> Any:
-    """A sum."""
     if f == "add":
         return state + value
     return state if not ok or value is None or same(state, value) else ILLEGAL
@@ -72,7 +76,7 @@ def mutex(state: bool, f: str, value: Any, ok: bool) -> Any:
 
 
 def stack(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
-    """Last in, first out; an answer of nil means empty, or is an element."""
+    """A LIFO stack. A result of nil means either that it is empty or that the element is nil."""
     if f == "push":
         return (*state, value)
     if not ok:
@@ -83,28 +87,28 @@ def stack(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
 
 
 def owned_mutex(state: Any, f: str, value: Any, ok: bool) -> Any:
-    """A lock that its owner alone gives back; value is who calls."""
+    """A lock that only its owner can release. ``value`` is the caller."""
     if f == "acquire":
         return value if state is None else ILLEGAL
     return None if state == value else ILLEGAL
 
 
 def reentrant_mutex(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
-    """The same, taken by its owner again and again: the state has the owner once for each time."""
+    """An owned lock that its owner can acquire repeatedly. The state lists the owner once for each acquisition."""
     if f == "acquire":
         return (*state, value) if not state or state[0] == value else ILLEGAL
     return state[1:] if state and state[0] == value else ILLEGAL
 
 
 def semaphore(state: int, f: str, value: Any, ok: bool) -> Any:
-    """One permit at first; value is how many are taken or given."""
+    """A semaphore that starts with one permit. ``value`` is the number of permits acquired or released."""
     if f == "release":
         return state + value
     return state - value if state >= value else ILLEGAL
 
 
 def kv(state: str, f: str, value: Any, ok: bool) -> Any:
-    """A text that is put, appended to and got."""
+    """A string with put, append and get."""
     if f == "put":
         return value
     if f == "append":
@@ -113,14 +117,14 @@ def kv(state: str, f: str, value: Any, ok: bool) -> Any:
 
 
 def log(state: tuple[Any, ...], f: str, value: Any, ok: bool) -> Any:
-    """A log that is appended to and read whole."""
+    """A log with appends, whose reads return all its entries."""
     if f == "append":
         return (*state, value)
     return state if not ok or value is None or tuple(value) == state else ILLEGAL
 
 
 def registers(state: tuple[tuple[str, int], ...], f: str, value: Any, ok: bool) -> Any:
-    """Registers, several at once; what they hold at first is open until it is read."""
+    """Several registers that are accessed together. A register's initial value is unknown until it is read."""
     now = dict(state)
     for what, name, item in value:
         if what == "w":
@@ -180,8 +184,11 @@ def has_legal_order(initial: Any, step: Callable[[Any, str, Any, bool], Any], op
 
 
 def balanced(ops: Iterable[Op]) -> bool:
-    """Whether what came out of each queue, in any order, went in before, and what was there when it was seen empty came
-    out later. A drain takes its elements one by one within its time and then finds nothing. Exponential."""
+    """Whether each unordered queue is consistent. Exponential.
+
+    Every dequeued element was enqueued earlier, and whatever was present when the queue was seen empty was dequeued
+    later. A drain takes its elements one by one within its time, and then finds nothing.
+    """
     everything = list(ops)
     return all(_balanced([op for op in everything if op.key == key]) for key in {op.key for op in everything})
 

@@ -1,7 +1,7 @@
-"""The models that are invariants, and etcd: a careless store for each, and its definition over all pairs of ops.
+"""For each invariant model and for etcd, a faulty store and a definition over all pairs of ops.
 
-A store answers one call at a time: it takes the dice, the process and its state, and returns (f, asked, answered).
-A definition takes the calls on one key. Nothing is taken from the checkers.
+A store answers one call at a time. It takes the random generator, the process and its state, and returns (f,
+request, response). A definition takes the calls on one key. No code is shared with the checkers.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ Answer = tuple[str, Any, Any]
 
 @dataclass
 class Call:
-    """One operation. value: the answer if it was acknowledged, else what was asked. begin, end: positions."""
+    """One operation. ``value`` is the response if it was acknowledged, or else the request."""
 
     process: int
     key: int
@@ -212,7 +212,10 @@ def _one_log(calls: list[Call]) -> bool:
 
 
 def _etcd_answer(changes: tuple[Any, ...], f: str, asked: Any) -> tuple[tuple[Any, ...], Any]:
-    """changes: (key, value or None), one for each revision from 2 on. Return them after a request, and its answer."""
+    """Return the changes after a request, and its response.
+
+    ``changes`` has one (key, value or None) for each revision from 2 on.
+    """
     last = {key: [key, value, revision] for revision, (key, value) in enumerate(changes, 2)}
     live = {key: last[key] for key in sorted(last) if last[key][1] is not None}
     if f == "range":
@@ -262,7 +265,7 @@ _KEYS_IN_VALUES = ("etcd", "kafka", "long-fork", "sequential")
 
 
 def invariant_history(model: str, rng: random.Random) -> tuple[Ops, list[Call], bool]:
-    """Return a history of a few ops, for the checkers and for people, and whether the definition holds."""
+    """Return a short history, both for the checkers and in readable form, and whether the definition holds."""
     store, holds = INVARIANTS[model]
     pairer, calls, running = EventPairer(), list[Call](), dict[int, Call]()
     states: list[State] = [

@@ -1,6 +1,6 @@
-"""What the levels of transactions mean, by brute force: every order is tried, and nothing is taken from the checkers.
+"""Brute-force definitions of the isolation levels. They try every order, and share no code with the checkers.
 
-Whatever was not acknowledged may have happened or not: both are tried, and it comes before nothing.
+An unacknowledged transaction is tried both as committed and as aborted, and it precedes nothing.
 
 Sources: Adya (1999) for PL-1, PL-2 and PL-CS; Papadimitriou (JACM 1979) for serializability; Berenson et al. (SIGMOD
 1995) for snapshots and first committer wins, which may be old, as in generalized snapshot isolation; Biswas and Enea
@@ -25,8 +25,13 @@ Orders = dict[str, tuple[int, ...]]
 
 @dataclass(frozen=True)
 class Txn:
-    """One transaction. mops: (f, key, value), all as JSON text; what a list read gave is a tuple. begin, end:
-    positions. outcome: ok, info or fail."""
+    """One transaction.
+
+    Attributes:
+        mops: Its (f, key, value) triples, all as JSON text. The result of a list read is a tuple.
+        begin, end: Positions in the history.
+        outcome: ok, info or fail.
+    """
 
     mops: tuple[tuple[str, str, Value], ...]
     process: int
@@ -49,7 +54,7 @@ class Txn:
         return [(n, k, v) for n, (f, k, v) in enumerate(self.mops) if f == "r" and self.outcome == "ok"]
 
     def precedes(self, other: Txn, order: str) -> bool:
-        """Whether other comes after it by the order: of a "session", in "real" time, or "" for none."""
+        """Whether it precedes ``other`` in the given order: "session", "real" for real time, or "" for none."""
         if self.outcome != "ok" or not order:
             return False
         own = self.process == other.process and self.begin < other.begin
@@ -57,7 +62,7 @@ class Txn:
 
 
 def holds(level: str, txns: list[Txn], *, lists: bool) -> bool | None:
-    """Whether a level holds; None where it is not said what it means."""
+    """Whether a level holds, or None if the level is not defined for this history."""
     order = "session" if level.startswith("strong-session-") else "real" if level.startswith("str") else ""
     if level in ("read-atomic", "causal", "pram"):
         order = "session"
@@ -90,7 +95,7 @@ def _happened(txns: list[Txn]) -> Iterator[list[int]]:
 
 
 def _from_nowhere(txns: list[Txn], lists: bool) -> bool:
-    """Whether a read shows what nobody wrote, or an element twice."""
+    """Whether a read returns a value that was never written, or an element twice."""
     written = {(key, value) for txn in txns for key, values in txn.writes.items() for value in values}
     for txn in txns:
         for _, key, value in txn.reads:
@@ -102,7 +107,7 @@ def _from_nowhere(txns: list[Txn], lists: bool) -> bool:
 
 @dataclass
 class _Tried:
-    """A history of which it is assumed what happened. order: as in Txn.precedes."""
+    """A history with one assumption about which transactions committed. ``order`` is as in Txn.precedes."""
 
     txns: list[Txn]
     happened: list[int]
@@ -110,7 +115,7 @@ class _Tried:
     lists: bool
 
     def known(self) -> Edges:
-        """Who surely came before whom."""
+        """The pairs of transactions whose order is certain."""
         return {
             (a, b)
             for a, b in permutations(self.happened, 2)
@@ -136,7 +141,7 @@ class _Tried:
         return new
 
     def serial(self, process: int | None = None) -> bool:
-        """Whether they could have run one after another. process: whose reads count alone, and who need not read."""
+        """Whether the transactions could have run serially. With ``process``, only that process's reads count."""
         known, dead = self.known(), set[tuple[frozenset[int], str]]()
 
         def place(done: frozenset[int], state: State) -> bool:
@@ -202,8 +207,10 @@ class _Tried:
             yield dict(zip(writers, orders, strict=True))
 
     def sources(self, versions: Orders) -> Iterator[list[tuple[int, int, str, int]]]:
-        """Every way to say who wrote what was read, as (reader, place, key, writer): what another wrote last of the
-        key, or what the reader had written before."""
+        """Yield every assignment of writers to the reads, as (reader, place, key, writer).
+
+        A read sees either another transaction's last write of the key, or an earlier write of its own.
+        """
         reads = [(number, *read) for number in self.happened for read in self.txns[number].reads]
         found = [
             [(reader, place, key, writer) for writer in self._writers(reader, place, key, value, versions)]
@@ -247,7 +254,9 @@ class _Tried:
         return writer != (versions[key][at - 1] if at else NOBODY)
 
     def seen_whole(self, *, causal: bool) -> bool:
-        """Read atomic, causal: an order of all in which nobody misses a write of whom it has seen."""
+        """Read atomic and causal: whether there is an order in which no reader misses a write of a writer it has
+        seen.
+        """
         if not all(self._agrees_with_itself(self.txns[number]) for number in self.happened):
             return False
         known = self.known()
@@ -276,7 +285,10 @@ class _Tried:
         return False
 
     def _base(self, source: tuple[int, int, str, int], versions: Orders) -> tuple[int, str, int] | None:
-        """Return (reader, key, writer) of what was seen of others: one's own appends stand on what was there."""
+        """Return (reader, key, writer) for the other transaction's version that a read depends on.
+
+        A read of the reader's own append depends on the version before it.
+        """
         reader, _, key, writer = source
         if writer != reader:
             return reader, key, writer
@@ -296,8 +308,10 @@ class _Tried:
 
 
 def _no_write_cycle(txns: list[Txn], order: str) -> bool | None:
-    """PL-1 of lists: no cycle of writes, each transaction's own in order. None when no one list explains all reads,
-    since uncommitted appends may have been taken back."""
+    """Check PL-1 for lists: there is no write cycle, and each transaction's own writes are in order.
+
+    Returns None if no single list explains all reads, because uncommitted appends may have been rolled back.
+    """
     reads = [(key, value) for txn in txns for _, key, value in txn.reads]
     for txn in txns:
         for key, values in txn.writes.items() if txn.outcome != "fail" else ():

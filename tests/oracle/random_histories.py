@@ -1,4 +1,4 @@
-"""Small random histories of objects, correct or careless; crashed, keyed and typed."""
+"""Small random histories of single objects, correct or faulty, with crashes, several keys and mixed types."""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
-"""Small random histories of transactions: on stores that are right, late or wrong; with failed and open ones, clients
-that go on after an unknown outcome, keys and values of every type, and with no times at all."""
+"""Small random histories of transactions, on correct, stale and faulty stores.
+
+They include failed and open transactions, clients that continue after an unknown outcome, keys and values of every
+type, and histories without timestamps.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class _Store:
     states: list[dict[str, Value]] = field(default_factory=lambda: [{}])
 
     def read(self, state: dict[str, Value], mine: list[str], key: str, written: list[str]) -> Value:
-        """What a read gives to whom that wrote mine. written: all that is ever written to the key."""
+        """Return the result of a read by a transaction that wrote ``mine``. ``written`` has all writes to the key."""
         held = state.get(key, () if self.lists else NIL)
         seen: Value = (*held, *mine) if self.lists else mine[-1] if mine else held
         if self.rng.random() >= self.careless:
@@ -156,7 +159,7 @@ def _run(
 
 
 def _plain(txn: Txn, *, asked: bool = False) -> list[list[Any]]:
-    """Return the micro-operations as a client writes them. asked: before reads were answered."""
+    """Return the micro-operations as a client records them. With ``asked``, the reads have no results yet."""
     return [[f, json.loads(key), None if asked and f == "r" else _value(value)] for f, key, value in txn.mops]
 
 

@@ -1,4 +1,4 @@
-"""The documentation becomes a site without a warning, and what is made from the code is in it."""
+"""The documentation site builds without a warning, and includes the generated reference."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_every_page_is_in_the_navigation() -> None:
 
 
 def test_the_site_builds_with_every_page() -> None:
-    """Strict: a link that leads nowhere is a warning, and a warning ends it."""
+    """The build is strict, so a broken link fails it."""
     subprocess.run([sys.executable, "tools/docs_site.py"], cwd=ROOT, check=True, timeout=120)
     zensical = Path(sys.executable).with_name("zensical")
     made = subprocess.run(

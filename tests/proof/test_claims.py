@@ -1,4 +1,4 @@
-"""Each claim beside a command in README and docs, tried: minutes, so run by hand with ``make proof``."""
+"""Tests each result that the README and the docs claim for a command. It takes minutes, so ``make proof`` runs it."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ def lab_file(system: str, folder: Path) -> str:
 
 
 def empty_panels(board: Dashboard, port: int) -> list[str]:
-    """Return the panels that bring nothing within a while, with their queries. Raises AssertionError for a bad one."""
+    """Return the panels that stay empty, with their queries. Raises AssertionError for an invalid query."""
     waiting = [(panel, query.expr) for panel in board.panels() for query in panel.queries]
 
     def all_show() -> bool:

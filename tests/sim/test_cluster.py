@@ -42,7 +42,7 @@ def test_no_fault_breaks_an_invariant(profile: FaultProfile) -> None:
 
 
 def test_a_commit_is_judged_by_the_voters_that_made_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    """When its leader looks at it again, a change of membership may have been applied, and its majority be gone."""
+    """By the time the leader checks the commit again, a membership change may have removed its majority."""
     simulation = Simulation(1, profile=FaultProfile(compact_after=10**9))
     simulation.run(1)
     simulation.settle()

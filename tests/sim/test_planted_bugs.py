@@ -1,4 +1,4 @@
-"""A simulator that cannot find a bug proves nothing: each of these is planted alone and must be found."""
+"""The simulator finds each of these bugs when it is planted alone."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def conflicting_entries_are_kept(patch: pytest.MonkeyPatch) -> None:
 
 @bug
 def acknowledged_before_it_is_synced(patch: pytest.MonkeyPatch) -> None:
-    """Raft figure 2, and every disk."""
+    """Raft figure 2."""
     patch.setattr("raftlog.sim.node.SimNode.sync", lambda self: None)
 
 
@@ -219,11 +219,11 @@ PROFILES: dict[str, FaultProfile] = {
     "vote_leaves_before_it_is_on_disk": HARSH,
     "membership_changes_overlap": replace(HARSH, membership=0.6, append_bytes_max=64, fault_every_s=0.05),
 }
-"""Where the usual profile is too mild: these need leaders that change faster than logs settle."""
+"""Bugs that the usual profile is too mild to find. They need leaders that change faster than the logs converge."""
 
 
 ONE_VOTER = ("only_voter_reads_before_it_has_committed",)
-"""What only a cluster of one can show. The others need three or five voters."""
+"""Bugs that only a cluster with one voter can show. The others need three or five voters."""
 
 
 FIRST_SEEDS = {

@@ -24,7 +24,7 @@ SESSIONS = {"test": 3, "test-ci": 5, "test-all": 7}
 
 
 def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tuple[int, list[list[str]]]:
-    """Run make with a stand-in for pytest that does as told in one session; return the exit code and all calls."""
+    """Run make with a fake pytest that runs ``does`` in one session. Return the exit code and all calls."""
     shutil.copy(ROOT / "Makefile", folder)
     for place in PLACES | APART:
         path = folder / place

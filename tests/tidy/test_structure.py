@@ -73,7 +73,7 @@ def parameters(function: Function) -> int:
 
 
 def imports(module: Module, names: set[str]) -> set[str]:
-    """Return the modules among names that a module imports, for the type checker alone among them."""
+    """Return those of ``names`` that a module imports, including imports for type checking only."""
     found = set()
     for node in module.nodes:
         if isinstance(node, ast.Import):

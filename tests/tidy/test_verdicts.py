@@ -1,4 +1,4 @@
-"""The tests' own allowance for a busy machine excuses nothing else."""
+"""The tests' allowance for an overloaded machine excuses only timing verdicts."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""One Patroni cluster with three members of its DCS and a light load, for all tests of this folder.
+"""One Patroni cluster with three DCS members and a light load, for all tests of this directory.
 
-A test gets it on namespaces, unless it is parametrised with a ``runtime``.
+It runs in namespaces, unless a test is parametrised with a ``runtime``.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ def _session_state(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(autouse=True)
 def _own_state_folder(_session_state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tests of this folder share a state folder, because they share a lab."""
+    """The tests in this directory share a state directory, because they share a lab."""
     monkeypatch.setenv("OUTLAST_STATE", str(_session_state))
 
 
 @pytest.fixture
 def runtime() -> str:
-    """What the cluster's hosts are made of."""
+    """The runtime of the cluster's hosts."""
     return runtimes.NETNS
 
 
@@ -50,7 +50,7 @@ def _spec(runtime: str) -> ClusterSpec:
 
 
 async def _load(cluster: Cluster) -> None:
-    """Some faults are about clients. The load ends with its lab."""
+    """Start a load, because some faults act on clients. It ends with its lab."""
     await Load(cluster, new_run_folder("background") / "ops", seed=1).start((LIGHT,))
 
 
@@ -77,7 +77,7 @@ def _containers(_session_state: Path) -> Iterator[SharedLab]:
 def cluster(
     _lab: SharedLab, _containers: SharedLab, runtime: str, request: pytest.FixtureRequest
 ) -> Iterator[Cluster]:
-    """The running cluster; each test leaves it whole."""
+    """The running cluster. Each test must leave it healthy."""
     if runtime == runtimes.DOCKER:
         need_daemon()
     with (_containers if runtime == runtimes.DOCKER else _lab).for_test(request.session) as name:

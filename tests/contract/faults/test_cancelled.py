@@ -1,6 +1,7 @@
-"""On a real cluster: a fault is cancelled while it acts, and again while it heals itself; another process heals it.
+"""A fault is cancelled during its injection and again during its cleanup, and another process then heals it.
 
-One fault for each mechanism. That it holds at every await of every fault is shown in tests/unit/faults.
+This runs one fault of each mechanism on a real cluster. tests/integration/faults/test_cancellation.py covers every
+await of the faults in memory.
 """
 
 from __future__ import annotations
@@ -37,11 +38,11 @@ ONE_OF_EACH: Final = {
     Mechanism.BANDWIDTH: "net_rate",
     Mechanism.SQL: "replay_pause",
 }
-"""Those that last and await something while they act; clocks, the pace of disks and pages are changed at once."""
+"""Lasting faults whose injection awaits something. Clock, disk speed and page faults take effect at once."""
 
 
 class CancelledOnceWritten:
-    """Awaits a coroutine and cancels its task at the first two awaits after an injection was written down."""
+    """Awaits a coroutine, and cancels its task at the first two awaits after the injection is in the journal."""
 
     def __init__(self, cluster: Cluster, work: Coroutine[Any, Any, Any]) -> None:
         self._cluster = cluster

@@ -1,6 +1,6 @@
-"""What every fault promises, on a real cluster: the cases of ``outlast.contract.FaultContract``.
+"""Every fault passes ``outlast.contract.FaultContract`` on a real cluster.
 
-Parametrised over the registry, so that a new fault is covered by being in it, and over what hosts are made of.
+The tests are parametrised over the registry, so a new fault is covered automatically, and over the runtimes.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ ELSEWHERE = (Mechanism.CERTIFICATE, Mechanism.UPGRADE)
 """These need other clusters: e2e/test_tls.py, drills/test_upgrades.py."""
 
 IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
-"""What ``make test-all`` tries of containers: a signal, their power, their packets."""
+"""The faults that ``make test-all`` also runs in containers: one each for signals, power and the network."""
 
 
 def cases(in_test_all: Callable[[str, str], bool], only: str = "") -> list[Any]:

@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
 WHOLE_TIMEOUT_S = 120.0
 START_TIMEOUT_S = 30.0
 ACT_MAX_S = 0.15
-"""Most faults act within that; the kill falls somewhere into it."""
+"""Most injections finish within this time. The kill comes at a random moment within it."""
 
 
 def inject_and_never_heal(name: str, targets: tuple[str, ...], cluster: Cluster) -> None:

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.lab
 
 
 async def loses_what_was_not_synced(cluster: Cluster, below: Path) -> None:
-    """below: a folder of a standby's host."""
+    """Check that a power loss discards the unsynced writes in ``below``, a directory on a standby's host."""
     kind = fault("power_loss")
     require(kind.unavailable_reason(cluster))
     await wait_until_ready(cluster, 90)

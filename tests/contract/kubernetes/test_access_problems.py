@@ -1,4 +1,4 @@
-"""What keeps a command out of Kubernetes is named in Kubernetes' terms, and leaves nothing in the namespace."""
+"""Problems with access to Kubernetes are reported in its own terms, and leave nothing in the namespace."""
 
 from __future__ import annotations
 

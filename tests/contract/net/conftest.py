@@ -1,4 +1,4 @@
-"""A lab of three hosts and a client, and just enough of a cluster for faults to be injected into it."""
+"""A lab with three hosts and a client, and a minimal cluster into which faults can be injected."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ CLIENT = "client-1"
 
 @dataclass
 class Cluster:
-    """Hosts without a database: the faults of the network ask for no more."""
+    """Hosts without a database, which is all that network faults need."""
 
     lab: Lab
     spec: ClusterSpec
@@ -41,7 +41,7 @@ class Cluster:
 
     async def heal(self, fault: Fault, injection: Injection) -> None:
         await fault.heal(self, injection)
-        await fault.heal(self, injection)  # twice is once
+        await fault.heal(self, injection)  # healing is idempotent
         assert await self.lab.net.active() == ()
 
     async def reaches(self, source: str, destination: str, port: int = 0) -> bool:
@@ -65,7 +65,7 @@ async def cluster_of_three(name: str = "net", runtime: str = runtimes.NETNS) -> 
     finally:
         await lab.destroy()
     assert await lab.leftovers() == []
-    # A namespace's number goes to the next one at once, be it another lab's: only processes are proof.
+    # Namespace IDs are reused at once, possibly by another lab, so only leftover processes count.
     assert [left for left in find_residue(census) if not left.startswith("namespace")] == []
 
 
@@ -79,7 +79,7 @@ ClusterMaker = Callable[..., AbstractAsyncContextManager[Cluster]]
     ]
 )
 def make_cluster(request: pytest.FixtureRequest) -> ClusterMaker:
-    """Make a cluster of hosts; nothing of it may be left afterwards."""
+    """Create a cluster of hosts, and check afterwards that it left nothing behind."""
     if request.param == runtimes.DOCKER:
         need_daemon()
     return partial(cluster_of_three, runtime=request.param)
@@ -87,5 +87,5 @@ def make_cluster(request: pytest.FixtureRequest) -> ClusterMaker:
 
 @pytest.fixture
 def make_netns_cluster() -> ClusterMaker:
-    """Make a cluster of hosts of namespaces."""
+    """Create a cluster whose hosts are namespaces."""
     return cluster_of_three

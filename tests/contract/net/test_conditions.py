@@ -50,11 +50,11 @@ one_of_each_mechanism = pytest.mark.parametrize(
         for case in FAULTS
     ],
 )
-"""A queue, a rule and a token bucket; the others are left to ``make proof``."""
+"""One case for each mechanism: a queue, a rule and a token bucket. ``make proof`` runs the others."""
 
 
 async def looks_clear(cluster, source: str, destination: str) -> bool:
-    """Whether a link carries everything, at once, unharmed, and answers at once."""
+    """Whether a link delivers every packet intact and without delay."""
     net = cluster.lab.net
     found = await net.probe(source, destination, count=300, interval_ms=0.2, patience_ms=200)
     talk = await net.converse(source, destination)
@@ -71,7 +71,7 @@ async def looks_clear(cluster, source: str, destination: str) -> bool:
 
 
 async def is_clear(cluster, source: str, destination: str) -> bool:
-    """The same, on a machine that may be busy with other things for a moment."""
+    """Like ``looks_clear``, but tolerates a machine that is briefly busy."""
     for _ in range(5):
         if await looks_clear(cluster, source, destination):
             return True
@@ -235,7 +235,7 @@ def held_packets(cluster) -> int:
 
 
 def is_worker(pid: int, cluster) -> bool:
-    """Whether a process of the machine is a queue's worker of this very lab."""
+    """Whether a process is a queue worker of this lab."""
     try:
         name, _, rest = Path(f"/proc/{pid}/stat").read_text().partition("(")[2].rpartition(")")
         return name.startswith("lab-queues") and parent_of(int(rest.split()[1])) == cluster.lab.init_pid
@@ -277,6 +277,6 @@ async def test_injection_and_healing_take_under_50_ms(make_cluster) -> None:
             await net.heal(plan.ids)
             injecting.append(injected - started)
             healing.append(time.monotonic() - injected)
-        # The best of a few: what others do on the machine is not our own time.
+        # Take the best of several times, because other load on the machine can only add to them.
         assert min(injecting) < 0.05
         assert min(healing) < 0.05

@@ -1,4 +1,4 @@
-"""What every kind of net must do, the fake that unit tests use among them. A new kind joins by a line in NETS."""
+"""The contract of every network implementation, including the unit tests' fake. Add new ones to NETS."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ async def test_healing_removes_only_the_given_rules_and_is_idempotent(
         assert (await net.probe(ONE, TWO)).reaches
         assert await net.heal() == plan.ids[1:]
         assert await net.active() == ()
-        await net.heal([plan.ids[0] + 1000])  # one that never was
+        await net.heal([plan.ids[0] + 1000])  # an ID that never existed
 
 
 @any_net

@@ -118,7 +118,7 @@ async def test_an_injection_that_did_nothing_reports_no_effect(make_cluster, mon
         assert (await cluster.effect(PARTITION, injection)).bit is False
 
         async def nothing(_rules: object) -> None:
-            """Put none into force."""
+            """Apply no rules."""
 
         monkeypatch.setattr(cluster.lab.net, "apply", nothing)
         injection = await cluster.inject(PARTITION, ONE)

@@ -1,4 +1,4 @@
-"""Faults of the network follow a host to an address that it has taken, as Pgpool-II's watchdog takes one."""
+"""Network faults also cover a virtual address that a host acquires, as Pgpool-II's watchdog does."""
 
 from __future__ import annotations
 

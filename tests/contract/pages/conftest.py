@@ -1,4 +1,4 @@
-"""A real Chromium for tests of pages, and axe, a judge of accessibility, fetched from npm and never kept here."""
+"""A real Chromium for tests of pages, and the accessibility checker axe, which is fetched from npm."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def open_page(browser: Any) -> Iterator[Callable[..., Any]]:
 
 @pytest.fixture(scope="session")
 def axe(request: pytest.FixtureRequest) -> str:
-    """The source of axe-core; skips when npm cannot bring it."""
+    """The source of axe-core. Skips the test if npm cannot install it."""
     folder = Path(str(request.config.cache.mkdir("axe")))
     if not list(folder.glob("axe-core-*.tgz")):
         npm = shutil.which("npm")

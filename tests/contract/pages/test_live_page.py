@@ -57,7 +57,7 @@ def opened(open_page: OpenPage, served: Served, **given: Any) -> Any:
 def press(page: Any, button: str) -> None:
     page.get_by_role("button", name=button).first.click()
     page.wait_for_selector("#ask-yes:enabled")
-    assert page.locator("#ask-says p").count() > 0  # it has said what it will do
+    assert page.locator("#ask-says p").count() > 0  # the dialog explains the action
     page.locator("#ask-yes").click()
 
 
@@ -167,7 +167,7 @@ def test_hostile_text_is_shown_and_never_run(open_page: OpenPage, served: Served
     (served.state / "labs/lab" / POINTER).write_text(str(feed))
 
     def is_shown() -> bool:
-        """Go on publishing, as a run does: what has been silent for seconds has ended."""
+        """Publish again, as a run does, because a run that is silent for a few seconds counts as ended."""
         (feed / FILE).write_text(json.dumps(asdict(replace(live, at_ns=now_ns()))))
         shown = (
             "#runs tr:has-text('onerror')",

@@ -26,7 +26,7 @@ window.EventSource = class { addEventListener(kind, take) { window[`on ${kind}`]
 window.EventSource.CLOSED = 2;
 window.say = (kind, document_) => window[`on ${kind}`]({ data: JSON.stringify(document_) });
 """
-"""In the place of the server's stream: the test says what comes, and when."""
+"""A script that replaces the server's event stream, so that the test controls the events and their timing."""
 
 LOOKED = LabSnapshot(
     "lab",
@@ -73,9 +73,9 @@ def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
 
 
 def told_page(open_page: OpenPage, served: Served, **given: Any) -> Any:
-    """Return the page of a lab of which nothing has been told yet."""
+    """Return the page of a lab for which no event has arrived yet."""
     page = open_page(f"{served.url}#token={served.token}", **given)
-    page.wait_for_selector("#none:visible")  # it is let in, and there is no lab
+    page.wait_for_selector("#none:visible")  # signed in, but there is no lab
     page.add_init_script(STREAM)
     page.goto(f"{served.url}?lab=lab")
     page.wait_for_function("() => Boolean(window['on job'])")

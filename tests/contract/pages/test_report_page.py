@@ -29,7 +29,7 @@ OpenPage = Callable[..., Any]
 
 
 def paged(folder: Path, file: Path) -> dict[str, JSON]:
-    """Write a stored run's page; returns its document."""
+    """Write a stored run's page, and return its document."""
     history, document = load_run(folder)
     write_page(file, [((history, document), folder)])
     return run_report(history, document, folder).to_document()
@@ -122,7 +122,7 @@ def test_a_single_operation_can_be_found_under_the_pointer(
     words = page.locator("#chart-run .pick")
     page.locator("#chart-run canvas").scroll_into_view_if_needed()
     box = page.locator("#chart-run canvas").bounding_box()
-    for step in range(60):  # clients have a row each: some row under the middle has one
+    for step in range(60):  # move down the client rows until one shows a lost write
         page.mouse.move(box["x"] + box["width"] / 2, box["y"] + box["height"] * step / 60)
         if "LOST" in words.inner_text():
             break
@@ -204,7 +204,7 @@ def test_hostile_text_is_shown_and_never_run(open_page: OpenPage, tmp_path: Path
     assert page.evaluate("window.bad") is None
     assert page.locator("img").count() == 0
     assert HOSTILE in page.locator("#lost").inner_text()
-    # Even where the escaping to fail, the page's policy runs no script but ours.
+    # Even if the escaping failed, the page's content security policy would run only Outlast's script.
     page.evaluate("document.body.insertAdjacentHTML('beforeend', '<img src=x onerror=window.bad=1>')")
     page.wait_for_timeout(100)
     assert page.evaluate("window.bad") is None

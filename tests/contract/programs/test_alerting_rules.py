@@ -1,4 +1,4 @@
-"""The alerting rules, by Prometheus' own test tool."""
+"""Prometheus' own test tool checks the alerting rules."""
 
 from __future__ import annotations
 

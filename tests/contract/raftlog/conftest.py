@@ -25,7 +25,7 @@ def cluster(tmp_path: Path) -> Iterator[LocalCluster]:
 
 @pytest.fixture(scope="session")
 def kafkajs(request: pytest.FixtureRequest) -> str:
-    """The folder with kafkajs, "" where npm cannot bring it."""
+    """The directory with kafkajs, or "" if npm cannot install it."""
     folder = Path(str(request.config.cache.mkdir("kafkajs")))
     npm = shutil.which("npm")
     if npm and not (folder / "kafkajs").is_dir():

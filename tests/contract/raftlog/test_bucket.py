@@ -111,7 +111,7 @@ def newest_index(client: object, bucket: str) -> int:
 
 
 class _Broken(http.server.BaseHTTPRequestHandler):
-    """A store that answers every request with the bytes it is set up with, once it is allowed to."""
+    """A store that answers every request with fixed bytes, once the test releases it."""
 
     may_answer: threading.Event
     answer = b"this is no XML"

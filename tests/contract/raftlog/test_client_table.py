@@ -34,7 +34,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 @pytest.fixture(scope="module")
 def clients(cluster: LocalCluster, kafkajs: str) -> dict[str, Client]:
-    """Every client, after it has done what it can."""
+    """Every client, after it has run as much of the scenario as it could."""
 
     def kcat(what: str, topic: str) -> list[str]:
         consume = ["-G", f"group-{topic}", "-u", "-q", "-X", "auto.offset.reset=earliest", topic]

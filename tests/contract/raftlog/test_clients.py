@@ -1,4 +1,4 @@
-"""The Kafka clients that people use produce and consume here, across the death of a leader."""
+"""Common Kafka clients keep producing and consuming when the leader dies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Real clients delete records and topics; every member's disk follows, also that of one that was away."""
+"""Real clients delete records and topics, and the data leaves every member's disk, even if it was down then."""
 
 from __future__ import annotations
 

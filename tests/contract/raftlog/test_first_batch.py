@@ -1,4 +1,4 @@
-"""A producer's later batch does not overtake an earlier one: not its first on a new partition, nor one of many."""
+"""A producer's batches stay in order, both its first ones on a new partition and later ones."""
 
 from __future__ import annotations
 

@@ -94,7 +94,7 @@ def test_consumers_are_not_redirected_to_an_unresponsive_member(racks: LocalClus
 
 @pytest.mark.parametrize("number", [BOUNDED, LINEARIZABLE])
 def test_follower_catches_up_before_it_answers(number: int, racks: LocalCluster) -> None:
-    """A follower hears of a commit only with the next heartbeat, so it is behind right after nearly every ack."""
+    """A follower learns of a commit only with the next heartbeat, so it lags right after nearly every ack."""
     with connect(lead(racks, LEADER).kafka) as leader, connect(racks.nodes[number].kafka) as follower:
         for _ in range(10):
             end = produce(leader)

@@ -62,7 +62,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 @pytest.fixture(scope="module")
 def clients(executables: dict[str, Path], cluster: LocalCluster) -> dict[str, Client]:
-    """Every client, after it has done what it can."""
+    """Every client, after it has run as much of the scenario as it could."""
     by_name = {
         name: Client(name, program(cluster, executables[name], *arguments), cluster.folder, holds=True)
         for name, (_, _, *arguments) in ROWS.items()

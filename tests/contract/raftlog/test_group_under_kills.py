@@ -29,7 +29,12 @@ FORGETFUL = "from raftlog.store.producers import Producers\nProducers.check = la
 
 
 class Clients:
-    """acked, failed: by the producers' reports. read: what each member has read and committed."""
+    """The producers and consumers.
+
+    Attributes:
+        acked, failed: The messages, by the producers' delivery reports.
+        read: What each member has read and committed.
+    """
 
     def __init__(self, bootstrap: str) -> None:
         self.acked: list[bytes] = []

@@ -70,7 +70,7 @@ def full(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 
 def is_served(node: NodeProcess) -> bool:
-    """Whether all clients are gone and a register can be written, which comes behind all that they proposed."""
+    """Whether all clients are gone and a register can be written. That write is queued behind their proposals."""
     metrics = node.ask("GET", "/metrics", timeout_s=scaled(20))[1].decode()
     is_alone = float(re.findall(r"^raftlog_connections\{.*\} (\S+)$", metrics, re.M)[0]) == 0
     return is_alone and node.ask("PUT", "/kv/alive", b"yes", scaled(20))[0] == 200

@@ -1,4 +1,4 @@
-"""A state larger than a frame is taken, sent and installed while both nodes go on ticking."""
+"""A snapshot larger than one frame is taken, sent and installed without stalling either node's ticks."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def held(self, state):
 StateMachine.restore = held
 Shard.receive = lambda self, got: receive(self, [m for m in got if not (m.entries and hold.exists())])
 """
-"""While the file `hold` is there, the node misses all entries and an install does not end."""
+"""While the file `hold` exists, the node drops all entries and cannot finish installing a snapshot."""
 
 
 def cut_the_log(cluster: LocalCluster) -> None:

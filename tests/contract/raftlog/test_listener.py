@@ -24,7 +24,7 @@ RETURN_NOTHING = struct.pack("HBBI", 0x06, 0, 0, 0)
 
 
 def go_deaf(connection: socket.socket) -> None:
-    """Have the kernel drop all that arrives for a socket, as behind a partition (socket(7))."""
+    """Make the kernel drop every packet that arrives for a socket, as in a partition (socket(7))."""
     program = ctypes.create_string_buffer(RETURN_NOTHING)
     connection.setsockopt(
         socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program))

@@ -1,4 +1,4 @@
-"""What a client has sent is freed when it is answered or has hung up, and the cycles of libraries soon after."""
+"""A request's memory is freed once it is answered or its client disconnects, and reference cycles soon after."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node that runs out of memory stops at most itself, says so, and is like the others after a restart."""
+"""A node that runs out of memory stops at most itself, logs why, and matches the others after a restart."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ for place in (
 from raftlog.node import log_writer
 log_writer._SLOW_S = -1  # so that the log is written by its thread
 """
-"""Each of these raises MemoryError when its work is done, once, if a file of its name is in the node's folder."""
+"""Each of these raises MemoryError once, after its work, if the node's directory has a file of its name."""
 
 
 @pytest.fixture(scope="module")
@@ -99,7 +99,7 @@ def test_a_request_without_memory_costs_its_connection_and_no_node(
     victim = cluster.leader()
 
     def is_mine() -> bool:
-        """The writer's requests for metadata may meet the failure first."""
+        """Whether this request hit the failure. The writer's metadata requests may hit it first."""
         (victim.folder / where).touch()
         try:
             with connect(victim.kafka) as connection:

@@ -46,7 +46,7 @@ def test_damaged_log_is_refused_with_its_place(tmp_path: Path) -> None:
         node = cluster.nodes[1]
         make_topic(cluster)
         writer = Writer(cluster)
-        # An answer between them: three records at least, so the damage is not at a torn end.
+        # Waiting for each write gives at least three records, so the damage does not look like a torn tail.
         for _ in range(3):
             writer.write(50)
         node.kill()
@@ -129,7 +129,7 @@ def test_a_node_with_a_wiped_disk_is_refused_until_it_is_replaced(tmp_path: Path
         leader, (wiped, behind) = cluster.leader(), cluster.followers()
         behind.kill()
         writer = Writer(cluster)
-        writer.write(100)  # on two disks of three, of which one is now emptied
+        writer.write(100)  # stored on two of three disks, one of which is wiped next
         leader.kill()
         wiped.kill()
         shutil.rmtree(wiped.folder / "data")

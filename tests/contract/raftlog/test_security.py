@@ -100,8 +100,10 @@ NEEDS = {
 
 
 def about(name: str, api: str = "", kind: str = "") -> dict[str, Any]:
-    """Return what makes a request one about the topic, the group and, where it needs one, the transactional id of a
-    name. kind: what of these the test is about."""
+    """Return request fields that use ``name`` as the topic, the group and, if needed, the transactional ID.
+
+    ``kind`` is the type of resource that the test is about.
+    """
     is_transactional = kind == "transactional_id" or "txn" in api
     return {
         **dict.fromkeys(("transactional_id", "v3_and_below_transactional_id") * is_transactional, name),

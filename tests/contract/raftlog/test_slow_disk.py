@@ -1,4 +1,4 @@
-"""A slow disk delays writes and costs no election. One that hangs costs its node the leadership."""
+"""A slow disk delays writes without causing an election. A hanging disk costs its node the leadership."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ slow_once("unlink", ".wal"), slow_once("rename", "next.tmp"), slow_once("fdatasy
 if pathlib.Path(__file__).with_name("distrusted").exists():
     log_writer._SLOW_S = -1
 """
-"""Each of these calls on the log takes, once, as many seconds as a file of its name in the node's folder says."""
+"""Each of these calls on the log is delayed once, by the seconds in a file of its name in the node's directory."""
 
 
 @pytest.fixture

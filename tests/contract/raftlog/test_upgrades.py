@@ -1,4 +1,4 @@
-"""Real nodes of different versions: nobody is sent a command that it does not know, and nobody skips one."""
+"""Real nodes of different versions: no node is sent a command that it does not know, and none skips one."""
 
 from __future__ import annotations
 

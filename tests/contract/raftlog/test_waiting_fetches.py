@@ -1,4 +1,4 @@
-"""A fetch that waits is woken by what happens to its own partitions, long before its time is up."""
+"""A waiting fetch is woken by changes to its own partitions, long before its timeout."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def single(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 @contextmanager
 def waiting_fetch(cluster: LocalCluster, topic: str, **more: Any) -> Iterator[tuple[socket, list[Any]]]:
-    """Give a second connection while a fetch waits for a new topic; its response is in the list afterwards."""
+    """Yield a second connection while a fetch waits on a new topic, and a list that later holds its response."""
     make_topic(cluster, topic)
     node = cluster.leader()
 
@@ -60,7 +60,7 @@ def test_a_record_wakes_a_waiting_fetch(single: LocalCluster, version: int) -> N
 
 
 def test_deleting_records_wakes_a_waiting_fetch(single: LocalCluster) -> None:
-    """It waits at an open transaction: only there can records be deleted that a waiting fetch has not had."""
+    """The fetch waits at an open transaction, the only case in which it has not yet seen the deleted records."""
     make_topic(single, "trimmed")
     producer = begun(single, "trimmed", "undecided")
     with waiting_fetch(single, "trimmed", isolation_level=1) as (other, responses):

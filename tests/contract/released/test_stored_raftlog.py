@@ -42,7 +42,7 @@ def cluster_of(release: str, folder: Path) -> Iterator[LocalCluster]:
 
 
 def expose(node: NodeProcess) -> Path:
-    """Have a node take its Kafka address for one beyond loopback, though it resolves to 127.0.0.1."""
+    """Make a node treat its Kafka address as external, although it resolves to 127.0.0.1."""
     edit(node.folder / "node.toml", node.kafka, node.kafka.replace("127.0.0.1", "127.1"))
     return node.folder / "node.toml"
 

@@ -25,7 +25,7 @@ RUNS = {
     "20261227T075812Z-switchover-8601": {"verdict": "pass", "acked_lost": 0},
     "20261227T075834Z-primary-partition-3f87": {"verdict": "fail", "acked": 848, "acked_lost": 92},
 }
-"""What the release that stored a run reported of it."""
+"""The results that the release reported when it stored each run."""
 MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
 STORED = RUNS | {
     MATRIX: {"verdict": "pass"},

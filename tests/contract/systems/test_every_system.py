@@ -1,4 +1,4 @@
-"""Our systems keep the contract that plugins are held to, with monitoring, backups and a pooler beside them."""
+"""The built-in systems keep the same contract as plugins, with monitoring, backups and a pooler enabled."""
 
 from __future__ import annotations
 

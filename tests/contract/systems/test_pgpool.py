@@ -1,4 +1,4 @@
-"""A real Pgpool-II before real servers: it spreads reads, follows the primary, and never leads to two."""
+"""A real Pgpool-II in front of real servers balances reads, follows the primary, and never routes to two."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def pcp(cluster: PgpoolCluster) -> Pcp:
 
 
 async def scans(cluster: PgpoolCluster) -> dict[str, int]:
-    """Return how often each server itself says that the table was read."""
+    """Return the number of scans of the table, from each server's own statistics."""
     found = {}
     for node in cluster.spec.nodes:
         connection = await cluster.connect(node.name, database=cluster.spec.database)
@@ -94,7 +94,7 @@ def test_the_servers_own_statistics_show_that_reads_are_balanced(cluster: Pgpool
         total = 0
         counted: dict[str, int] = {}
 
-        async def unmet() -> str:  # a backend tells its counts when its session ends, or once a second
+        async def unmet() -> str:  # a backend reports its counts on exit, or once a second
             nonlocal total, counted
             now = await scans(cluster)
             counted = {name: now[name] - before.get(name, 0) for name in now}
@@ -108,7 +108,7 @@ def test_the_servers_own_statistics_show_that_reads_are_balanced(cluster: Pgpool
 
 
 async def detached(cluster: PgpoolCluster) -> list[str]:
-    """Return the nodes to which the balancer leads nobody, as it says itself."""
+    """Return the nodes that Pgpool-II reports as detached."""
     led_to = {one.address for one in await pcp(cluster).nodes() if one.attached}
     return [node.name for node in cluster.spec.nodes if node.address not in led_to]
 
@@ -210,7 +210,7 @@ async def test_rebuilt_servers_get_the_current_settings_and_a_removed_one_is_for
     with pytest.raises(ClusterError, match="the previous values were restored"):
         await set_parameters(cluster, {"shared_preload_libraries": "no_such_library"}, print)
     await set_parameters(cluster, {"max_connections": "130"}, print)
-    # Its agent rebuilds the old primary: with fewer connections than the new one has, that would not start.
+    # The agent rebuilds the old primary, which would not start with a lower max_connections than the new one.
     await cluster.switchover(None)
     await wait_until_ready(cluster, 30)
     async with await cluster.connect(old) as connection:
@@ -224,7 +224,7 @@ async def test_rebuilt_servers_get_the_current_settings_and_a_removed_one_is_for
     }
     for node in cluster.spec.nodes:
         assert (await pcp(cluster).node(cluster.number(node.name))).address == node.address
-    await cluster.failover(None)  # with one standby left: it leads, and the old primary is waited for again
+    await cluster.failover(None)  # the only standby is promoted, and waits for the old primary
     await wait_until_ready(cluster, 30)
     assert await operate.restart_all(cluster, ["pgpool"], print) == ["pgpool"]
     await operate.add_node(cluster, gone, print)

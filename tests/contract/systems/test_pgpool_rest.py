@@ -62,7 +62,7 @@ def api(cluster: PgpoolCluster) -> Iterator[httpx.Client]:
 
 
 async def writable(cluster: Cluster) -> list[str]:
-    """Return the nodes that take writes, asked one by one past the balancer."""
+    """Return the nodes that accept writes. Each is queried directly, not through the balancer."""
     assert isinstance(cluster, PgpoolCluster)
     found = []
     for node in cluster.spec.nodes:
@@ -205,7 +205,7 @@ async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balanc
 async def test_the_api_conforms_to_its_openapi_schema(
     cluster: PgpoolCluster, api: httpx.Client, tmp_path: Path
 ) -> None:
-    """Also while Pgpool-II is stopped; and all that was asked leaves one writable node."""
+    """This holds while Pgpool-II is stopped too, and exactly one node is writable after all the requests."""
     await wait_until_ready(cluster, 60)
     explore(api, tmp_path, "--exclude-path", "/api/v1/control/stop")
     await back(cluster)
@@ -218,14 +218,14 @@ async def test_the_api_conforms_to_its_openapi_schema(
 
 
 async def back(cluster: PgpoolCluster) -> None:
-    """Start what was stopped: a primary that somebody detaches is replaced, and fenced until it is started again."""
+    """Start every stopped member. A detached primary is replaced, and stays fenced until it is started again."""
     for name in ("pgpool", *(node.name for node in cluster.spec.nodes)):
         await start_member(cluster, name)
     await wait_until_ready(cluster, 120)
 
 
 def explore(api: httpx.Client, folder: Path, *words: str) -> None:
-    """Have schemathesis ask all that the API's own description allows, and what it does not."""
+    """Let schemathesis send valid and invalid requests, generated from the API's own description."""
     url = f"{str(api.base_url).removesuffix('/api/v1/')}/openapi.json"
     options = {
         "--header": f"Authorization: {api.headers['Authorization']}",
@@ -233,7 +233,7 @@ def explore(api: httpx.Client, folder: Path, *words: str) -> None:
         "--max-time": "90",
         "--request-timeout": "90",
         "--seed": "1",
-        # 501 and the like are answers here, and a node that is there may not be fit to be promoted.
+        # Statuses such as 501 are valid responses here, and an existing node may be unfit for promotion.
         "--exclude-checks": "not_a_server_error,positive_data_acceptance",
     }
     argv = [str(Path(sys.executable).with_name("st")), "run", url, "--no-color", *words]

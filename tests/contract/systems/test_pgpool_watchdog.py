@@ -67,7 +67,7 @@ async def holders(cluster: PgpoolCluster) -> list[str]:
 
 
 def count(cluster: PgpoolCluster, log: str, words: str) -> int:
-    """Return how often all balancers together have written words to a log."""
+    """Return how often a text occurs in a log, summed over all balancers."""
     paths = [cluster.log_files(name)[log] for name in cluster.balancers.names]
     return sum(path.read_text().count(words) for path in paths if path.exists())
 

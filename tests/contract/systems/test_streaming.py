@@ -1,4 +1,4 @@
-"""Plain streaming replication on real servers: every way a primary moves leaves one writable node."""
+"""Plain streaming replication on real servers: every change of primary leaves exactly one writable node."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_the_primary_moves_and_no_two_nodes_ever_take_writes(
     async def work(cluster: StreamingCluster) -> None:
         assert await cluster.switchover("pg-node-2") == "pg-node-2"
         await wait_until_ready(cluster, 20)
-        # A lost primary that comes back does so as a standby, with what only it had written taken back.
+        # A former primary returns as a standby, and the writes that only it had are rewound.
         await cluster.lab.hosts["pg-node-2"].plug(False)
         alone = cluster.server_config("pg-node-2").server
         await alone.ask("127.0.0.1", "SET synchronous_commit = local; CREATE TABLE only_here (x int)", 10)
@@ -53,7 +53,7 @@ def test_the_primary_moves_and_no_two_nodes_ever_take_writes(
         await wait_until_ready(cluster, 20)
         assert await alone.ask("127.0.0.1", "SELECT to_regclass('only_here') IS NULL", 10) == "t"
         assert "pg-node-2: pg_rewind: Done!" in (cluster.lab.folder / "operator.log").read_text()
-        # With a standby silent that may hold the last acknowledged write, nobody is promoted.
+        # No node is promoted while a standby that may hold the last acknowledged write is unreachable.
         silent = next(node.name for node in cluster.spec.nodes if node.name != new)
         await cluster.lab.hosts[silent].power_off()
         with pytest.raises(ClusterError, match=f"{silent}, which may have committed writes"):

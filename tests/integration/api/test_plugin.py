@@ -15,7 +15,7 @@ pytest_plugins = ["pytester"]
 
 
 class Told:
-    """What a test asked for; made: all of them, in order."""
+    """A fake cluster that records how it was requested. ``made`` lists all instances in order."""
 
     made: ClassVar[list[Told]] = []
 

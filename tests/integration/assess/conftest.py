@@ -1,4 +1,4 @@
-"""An assessment of three fixed failures with fixed remedies, on labs that a script plays."""
+"""An assessment of three fixed failures with fixed remedies, on scripted labs."""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ Assess = Callable[..., Awaitable[Assessment]]
 
 
 def only(name: str, before: Happening, after: Happening | RunEnd | None = None) -> ScriptedLabs:
-    """Return labs on which one drill goes as before, and as after with any remedy."""
+    """Return labs on which one drill has the result ``before``, or ``after`` once any remedy is applied."""
 
     def script(drill: DrillSpec, spec: ClusterSpec) -> Happening | RunEnd:
         if drill.name != name:

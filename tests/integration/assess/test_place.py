@@ -25,7 +25,12 @@ SPEC = load_cluster("patroni", ["profile=fast", "sync=off"])
 
 @dataclass
 class ScriptedPlace:
-    """excluded: whether each excluded failure shortens the list. breaks_after: how many runs leave it healthy."""
+    """A scripted place for an assessment.
+
+    Attributes:
+        excluded: For each excluded failure, whether it shortens the list.
+        breaks_after: The number of runs that leave the cluster healthy.
+    """
 
     happenings: dict[str, Happening] = field(default_factory=dict)
     excluded: dict[str, bool] = field(default_factory=dict)

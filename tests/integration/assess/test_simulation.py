@@ -19,7 +19,7 @@ LOSS = FindingKind.LOST_WRITES
 
 @pytest.fixture
 def suggest(monkeypatch):
-    """Return a function that lets the simulation propose one drill. That returns the clusters that it simulates."""
+    """Return a function that makes the simulation propose one drill, and returns the list of simulated clusters."""
 
     def set_up(kind, heal_s=20):
         simulated = []

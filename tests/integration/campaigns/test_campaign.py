@@ -44,7 +44,7 @@ def report(*checks: CheckResult) -> dict[str, Any]:
 
 
 class Simulated:
-    """An executor whose runs fail with a probability, by their seed. killed_after: runs, then it is as if killed."""
+    """An executor whose runs fail at random, by their seed. It acts as if killed after ``killed_after`` runs."""
 
     def __init__(
         self, rate: float, places: int = 3, busy: float = 0.0, killed_after: int | None = None
@@ -61,7 +61,7 @@ class Simulated:
             raise ConnectionError("killed")
         self.at_once += 1
         self.most_at_once = max(self.most_at_once, self.at_once)
-        await asyncio.to_thread(int)  # the others have their turn
+        await asyncio.to_thread(int)  # let the other tasks run
         self.at_once -= 1
         self.tries[" ".join(words)] += 1
         rng = random.Random(f"{words}{self.tries[' '.join(words)]}")

@@ -1,4 +1,4 @@
-"""Schedules shrink to what was planted, whatever else was in them."""
+"""A schedule shrinks to the planted fault, whatever else it contained."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def test_a_schedule_shrinks_to_the_faults_that_fail_together(culprits: set
 
 
 class Planted:
-    """Runs that lose writes in nine of ten when a certain fault is in their drill's file, and miss a limit at times."""
+    """An executor that loses writes in nine of ten runs with a certain fault, and sometimes misses a limit."""
 
     places = 2
 

@@ -1,4 +1,4 @@
-"""The boundary of needless failovers is found where it is, by few runs, and only what was measured is recommended."""
+"""Tuning finds the threshold of needless failovers in few runs, and recommends only what it has measured."""
 
 from __future__ import annotations
 
@@ -42,7 +42,11 @@ async def test_a_boundary_is_found_even_outside_the_expected_range(true: float) 
 
 @pytest.fixture(autouse=True)
 def _model_of_patroni(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It fails over when a stall outlasts its key, and steps down after retry_timeout without a DCS. No loss bites."""
+    """Replace real runs with a model of Patroni.
+
+    It fails over when a stall outlasts the leader key, and steps down after retry_timeout without a DCS. Packet
+    loss has no effect.
+    """
 
     async def run(_self: object, words: Sequence[str]) -> RunEnd:
         drill = load_drill(words[1])

@@ -1,4 +1,4 @@
-"""The search agrees with a brute-force one, spares correct stores, and stops when it is told to."""
+"""The search agrees with brute force, passes correct stores, and stops on request."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where each value is written once, no search is needed: many clients and many ops are decided, and said how."""
+"""If each value is written once, large histories are decided without a search, and the method is reported."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def check(ops: Ops, model: str) -> Finding:
 
 
 def crashed(ops: Ops, share: float) -> Ops:
-    """Return ops with a share of the acknowledgements lost: what happened stays possible."""
+    """Return the ops with a share of their acknowledgements lost. The actual order remains a valid one."""
     lost = np.random.default_rng(3).random(len(ops)) < share
     return replace(ops, outcome=np.where(lost, int(Outcome.INFO), ops.outcome).astype(np.uint8))
 
@@ -112,7 +112,7 @@ def test_crashed_dequeues_explain_as_many_missing_elements_as_there_are() -> Non
 
 
 def _counted(wrong: int) -> Ops:
-    """Return rounds of 30 clients at once on a counter; the last but one read is wrong by so much."""
+    """Return rounds of 30 concurrent clients on a counter. The second to last read is off by ``wrong``."""
     rng, pairer, total = np.random.default_rng(5), EventPairer(), 0
     for turn in range(34):
         amounts = rng.integers(1, 6, 30).tolist()

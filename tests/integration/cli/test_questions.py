@@ -84,7 +84,7 @@ def test_options_are_not_asked_again_and_aborting_leaves_nothing(tmp_path: Path)
         "up", "etcd", "-i", "--profile", "fast", "--set", "nodes=1", "--set", "ports={}", cwd=str(tmp_path)
     )
     talk.answers([("System", ""), ("Synchronous replication", ""), ("Prometheus", "")])
-    talk.answer("Name of the lab", "\x04")  # the end of what a person has to say
+    talk.answer("Name of the lab", "\x04")  # Ctrl-D
     code, out = talk.end()
     assert (code, out) == (130, "")
     assert "Timeouts" not in talk.said

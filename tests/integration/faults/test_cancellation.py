@@ -1,7 +1,7 @@
-"""A fault may be cancelled, or its tool killed, at every await: what is written down is enough to undo it.
+"""A fault can be healed from the journal, at whichever await it is cancelled or Outlast is killed.
 
-Each fault runs against a cluster in memory that counts its awaits. It is cut short at the first of them, at the second,
-and so on to the last, and healed as another process would: from the journal alone.
+Each fault runs against an in-memory cluster that counts its awaits. It is interrupted at the first, then at the
+second, and so on to the last. It is then healed from the journal alone, as another process would heal it.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ Work = Callable[[Any], Coroutine[Any, Any, Any]]
 
 
 class Killed(BaseException):
-    """The tool is dead: nothing that it was about goes on."""
+    """Simulates the death of Outlast: none of its work continues."""
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +65,7 @@ def give_certificates(cluster: SimulatedCluster) -> None:
 def make_cluster(
     fault: Fault, spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[[], SimulatedCluster]:
-    """Make clusters whose every wait, also one in another thread or for a while, is a step."""
+    """Return a factory for clusters in which every wait is a step, including sleeps and calls in other threads."""
     numbers = itertools.count()
     current: list[Steps] = []
 
@@ -122,7 +122,7 @@ async def cut_short(cluster: SimulatedCluster, work: Awaitable[Any], at: Callabl
 
 
 async def cancelled_at(cluster: SimulatedCluster, work: Awaitable[Any], places: set[int]) -> bool:
-    """Cancel work at some of its steps. Returns whether it got there."""
+    """Cancel the work at the given steps, and return whether it reached them."""
 
     def at(number: int, task: Any) -> None:
         if number in places:
@@ -135,7 +135,7 @@ async def cancelled_at(cluster: SimulatedCluster, work: Awaitable[Any], places: 
 
 
 async def killed_at(cluster: SimulatedCluster, work: Awaitable[Any], place: int) -> bool:
-    """Have the tool die at a step of work. Returns whether it got there."""
+    """Simulate Outlast's death at a step of the work, and return whether it reached that step."""
 
     def at(number: int, _task: Any) -> None:
         if number >= place:
@@ -157,9 +157,9 @@ async def heal_as_another_process(cluster: Any) -> None:
 async def at_every_step(
     make_cluster: Callable[[], SimulatedCluster], cut: Callable[[SimulatedCluster, int], Awaitable[bool]]
 ) -> int:
-    """Cut something short at its first step, then at its second, until it comes to its end. Returns how many it has.
+    """Interrupt the work at each of its steps in turn, and return the number of steps.
 
-    Each time nothing is in force once another process has healed.
+    After each interruption, another process heals, and no fault may remain in force.
     """
     for place in range(1, STEPS_MAX):
         cluster = make_cluster()

@@ -109,7 +109,7 @@ def test_workers_are_merged_in_order_of_invocation(tmp_path: Path) -> None:
 def test_a_reader_gets_a_consistent_snapshot_while_the_writer_continues(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The writer seals several halves between the reader's copy of the tail and its look at the stream."""
+    """The writer seals several halves after the reader has copied the tail and before it reads the stream."""
     recorder = Recorder(tmp_path / "w0", clients=3, half_rows=16)
     record(recorder, 100)
 
@@ -147,7 +147,7 @@ def test_tags_stay_bounded(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("cut", [1, 7, 100, 1000, 3000])
 def test_a_batch_that_was_cut_off_is_read_from_the_tail(tmp_path: Path, cut: int) -> None:
-    """So SIGKILL leaves a writer that is in the middle of writing a batch."""
+    """SIGKILL leaves a recording in this state if the writer is in the middle of a batch."""
     recorder = Recorder(tmp_path / "w0", clients=3, half_rows=64)
     record(recorder, 64 * 3 + 10)
     stream = tmp_path / "w0" / OPS_FILE
@@ -216,7 +216,7 @@ for i in range(10**9):
 
 @pytest.mark.parametrize("seed", range(6))
 def test_nothing_recorded_before_a_kill_is_lost(tmp_path: Path, seed: int) -> None:
-    """The writer says on a pipe which ops it completed; it is read, then killed at a random moment."""
+    """The writer reports its completed ops on a pipe, and is killed at a random moment."""
     folder = tmp_path / "ops"
     writer = subprocess.Popen(
         [sys.executable, "-c", WRITER, str(folder / "w0")], stdout=subprocess.PIPE, bufsize=0
@@ -251,7 +251,7 @@ def test_nothing_recorded_before_a_kill_is_lost(tmp_path: Path, seed: int) -> No
 def test_a_header_that_is_being_written_is_never_seen(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A reader looks at every moment of a tail's making: at no file, at a short one, at half a header."""
+    """A reader may see every stage of a tail's creation: no file, a short file, or half a header."""
     path = tmp_path / TAIL_FILE
     looks: list[object] = []
 

@@ -22,7 +22,7 @@ from raftlog.testing.ports import free_ports
 
 @dataclass
 class Heard:
-    """What the receiver got: (headers, body). refuse: how many requests it answers with 503 first."""
+    """The (headers, body) of each request received. The first ``refuse`` requests are answered with 503."""
 
     url: str = ""
     got: list[tuple[dict[str, str], bytes]] = field(default_factory=list)
@@ -46,7 +46,7 @@ def heard() -> Iterator[Heard]:
             self.end_headers()
 
         def log_message(self, format: str, *args: object) -> None:
-            """Say nothing."""
+            """Suppress the request log."""
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.daemon_threads = True

@@ -23,7 +23,7 @@ from raftlog.turns import Turns
 MIB = 1 << 20
 MESSAGE_BYTES = 20_000
 A_FILE = 105
-"""Messages."""
+"""The number of messages in one file."""
 
 
 def write(log: ReplicatedMachines, count: int) -> None:
@@ -34,7 +34,7 @@ def write(log: ReplicatedMachines, count: int) -> None:
 
 @pytest.fixture
 def log(tmp_path: Path) -> ReplicatedMachines:
-    """Two whole files, and one whose index covers all but its last messages; some more are behind the snapshot."""
+    """Two full files, and a third whose index lacks its last messages. A few more messages follow the snapshot."""
     log = ReplicatedMachines(tmp_path, commands.create_topic(b"t", 1, {"segment.bytes": 2 * MIB}))
     for count in (2 * A_FILE + 60, 5):
         write(log, count)
@@ -60,7 +60,7 @@ def offset_at(partition: Partition, at_ms: int) -> int:
 
 
 def known(partition: Partition) -> list[Any]:
-    """Return what is known of its files, save what depends on the node and on how they were read."""
+    """Return the metadata of its files, except what depends on the node or on how they were read."""
     same: dict[str, Any] = dict.fromkeys(("path", "dirty", "chunks", "unverified", "saved"))
     return [replace(file, **same) for file in partition._files]
 

@@ -23,11 +23,11 @@ from outlast.timeout_scaling import factor
 from outlast.units import NS_PER_S
 
 SECOND_NS = int(factor() * NS_PER_S)
-"""A second of these tests, as long as this machine needs."""
+"""One second of test time, scaled for this machine."""
 
 
 class Toy(Fault):
-    """A fault on nothing. fails: which of its three acts raises."""
+    """A fault that changes nothing. ``fails`` names the one of its three methods that raises."""
 
     name, about, mechanism = "toy", "", Mechanism.SIGNAL
 
@@ -236,7 +236,7 @@ async def test_only_a_lab_gets_further_steps_while_it_is_unhealthy(system, injec
 
 
 async def run_held(heal: str | float, down_s: float) -> tuple[Nemesis, list[int]]:
-    """Run a held fault whose clients need so long to recover. Return when each wait for them ended."""
+    """Run a held fault whose clients need a given time to recover. Return when each wait for them ended."""
     toy, start, released = Toy(), now_ns(), []
     step = PlannedInjection(0.05, "toy", "n1", {}, heal, is_held=True)
     nemesis = Nemesis(cast(Cluster, ToyCluster()), (step,), 1, print, lambda _name: toy)

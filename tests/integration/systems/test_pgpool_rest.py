@@ -53,7 +53,7 @@ def test_an_empty_setting_is_empty_and_not_the_next_line() -> None:
 
 
 def acted(pool: FakePool) -> list[str]:
-    """Return what was asked of it beyond looking."""
+    """Return the requests to the pool that were not read-only."""
     looks = ("nodes", "settings", "processes", "stats", "watchdog")
     return [words for words in pool.asked if not words.startswith(looks)]
 
@@ -203,7 +203,7 @@ TOKEN = jwt.encode({"sub": LOGIN.user, "exp": 2**31}, LOGIN.secret, algorithm=AL
 @SCHEMA.parametrize()
 @settings(max_examples=6, deadline=None, derandomize=True, database=None)
 def test_the_api_conforms_to_its_openapi_schema(case: schemathesis.Case[Any]) -> None:
-    # 501 and the like are answers here, and a node that is there may not be fit to be promoted.
+    # Statuses such as 501 are valid responses here, and an existing node may be unfit for promotion.
     case.call_and_validate(
         headers={"Authorization": f"Bearer {TOKEN}"},
         excluded_checks=[checks.not_a_server_error, checks.positive_data_acceptance],

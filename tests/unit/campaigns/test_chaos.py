@@ -138,7 +138,7 @@ LOSES_THE_PRIMARY = {"host_power_off", "host_frozen"}
 
 @pytest.mark.parametrize("seed", range(100))
 def test_primary_failure_always_starts_with_a_fault_that_forces_a_failover(seed: int) -> None:
-    """Seed 7 once froze a host for 4 s and ended a backend, and passed though nobody had failed over."""
+    """Otherwise a seed could choose only a short freeze and a killed backend, and pass without any failover."""
     drill = chaos_drill("primary-failure", 60, seed, CLUSTER)
     first = make_plan(drill)[0]
     assert (first.fault in LOSES_THE_PRIMARY, first.on, first.heal) == (True, "primary", "after_failover")

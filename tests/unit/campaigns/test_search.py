@@ -1,4 +1,4 @@
-"""A search on a model of a cluster with a planted defect: it is found, sooner than by chance, and never made up."""
+"""A search on a model cluster finds a planted defect sooner than chance would, and never reports a false one."""
 
 from __future__ import annotations
 

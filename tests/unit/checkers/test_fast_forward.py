@@ -1,4 +1,4 @@
-"""A figure that skipped detection would flatter is not judged, and every other one is."""
+"""A figure that skipping the failure detection would improve is not checked. All other figures are."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.history.history import TOOL, History, ResourceSample
 
 Curve = Callable[[int], float]
-"""An amount by the second of the run."""
+"""A resource's usage as a function of the seconds since the run began."""
 
 
 def sampled(node: str, curve: Curve, minutes: int = 40) -> list[ResourceSample]:

@@ -16,7 +16,7 @@ SEEN = "2 [:poll {x [[0 a] [1 b]], y [[7 c]]}]"
 
 
 def history(text: str) -> str:
-    """Return EDN of lines ``process [mop] …``: acknowledged, or, with ! (failed), ? (unknown) before, not."""
+    """Return EDN for lines of the form ``process [mop] …``. The prefix ! marks a failed op, and ? an unknown one."""
     events = []
     for line in filter(None, map(str.strip, text.splitlines())):
         process, mops = line.split(maxsplit=1)

@@ -14,7 +14,7 @@ from outlast.history.op import ABORTED, UNSENT, Outcome
 
 
 def failover(**given: object) -> Story:
-    """Acks each 0.1 s; n1 is cut at 3.05 s and acks until 3.5 s what is lost; n2 acks from 6 s on."""
+    """One ack every 0.1 s. n1 is cut off at 3.05 s, and its acks until 3.5 s are lost. n2 acks from 6 s on."""
     rows = [*steady(0, 3.5), *refused(3.5, 6), *steady(6, 10, start=100, node="n2", timeline=2)]
     kept = [row.value for row in rows if row.at < 3.05 or row.at > 5.95]
     return Story(rows, kept, faults=[fault(3.05)], **given)  # type: ignore[arg-type]

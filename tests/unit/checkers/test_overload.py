@@ -22,7 +22,10 @@ from outlast.history.op import UNSENT, Outcome
 
 
 def watched(wanted: float, stolen: float = 0.0, *, quiet_until: float = -1.0) -> Lateness:
-    """Return samples each second of -1 to 20 s: wanted and stolen as shares of the time, none before quiet_until."""
+    """Return one sample a second from -1 to 20 s.
+
+    ``wanted`` and ``stolen`` are shares of the time, and both are zero before ``quiet_until``.
+    """
     counted = [max(0.0, at - quiet_until) for at in range(-1, 21)]
     samples = tuple(
         (s(at), wanted * busy, stolen * busy) for at, busy in zip(range(-1, 21), counted, strict=True)

@@ -13,7 +13,7 @@ from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
 
 Sent = tuple[int, int, Sequence[Row]]
-"""A process, a partition, and the ops of the one to the other."""
+"""A process, a partition, and the ops that the process sent to that partition."""
 
 SERVED: Sent = (0, 0, steady(0, 10))
 

@@ -118,7 +118,7 @@ def test_the_limit_after_a_partition_includes_the_systems_reconnect_time() -> No
 
 
 def test_there_is_no_recovery_time_if_the_last_fault_was_never_healed() -> None:
-    """A soak whose last failover was never caught up with: what the one before it took is not its time."""
+    """In a soak whose last failover never recovered, the time of an earlier recovery must not be reported."""
     history = told(*BEFORE, *LATER, *follows(7.5))
     assert last_healing_ns(history.faults) == 5 * NS_PER_S
     assert whole_again_s(history) is not None

@@ -20,7 +20,7 @@ from outlast.run.prepare import cluster_checkers
 
 
 def struck(*, refused_at: float | None = None) -> History:
-    """10 acks a second but for 3 to 6 s; the fault of 3 s is healed at 5 s. refused_at: one op more, refused."""
+    """Return 10 acks a second, except from 3 to 6 s. The fault lasts from 3 to 5 s. ``refused_at`` adds a failed op."""
     rows = [*steady(0, 3), *steady(6, 10, start=100)]
     if refused_at is not None:
         rows.append(Row(999, refused_at, outcome=Outcome.FAIL))

@@ -137,7 +137,7 @@ def test_random_graphs_have_the_cycles_of_brute_force(seed: int) -> None:
         a, b = rng.randrange(n), rng.randrange(n)
         kind = rng.choice((WW, WW, WR, RW, PROCESS, REALTIME))
         if kind in (PROCESS, REALTIME):
-            # Time runs one way, and what a process orders real time orders too.
+            # These edges point forward in time, and process order implies real-time order.
             builder.add([min(a, b)], [max(a, b)], REALTIME)
             a, b = min(a, b), max(a, b)
         builder.add([a], [b], kind)
@@ -147,7 +147,7 @@ def test_random_graphs_have_the_cycles_of_brute_force(seed: int) -> None:
     implied = {name for each in found.counts for name in implied_by(each) | {each}}
     assert found.unfinished is None
     assert every <= implied
-    # A closed walk that meets itself is no cycle, but nonadjacent all the same, and holds a worse cycle.
+    # A closed walk that crosses itself is not a cycle. It still counts as nonadjacent, and contains a worse cycle.
     walks = {name for name in found.counts if name.startswith("G-nonadjacent")}
     worse = {name for name in every if name.startswith(("G0", "G1c", "G-single"))}
     assert set(found.counts) <= every | (walks if worse else set())

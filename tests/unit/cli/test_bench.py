@@ -1,4 +1,4 @@
-"""Benches live in the checkout alone."""
+"""Benchmarks are available only in a checkout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What every command has beside its own options."""
+"""The options and behaviour that all commands share."""
 
 from __future__ import annotations
 

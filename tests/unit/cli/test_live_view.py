@@ -25,7 +25,7 @@ NODE = NodeView("n1", Role.PRIMARY, "10.0.0.1", 5432, None, "running", True, tim
 
 
 class FakeCluster:
-    """One node, which shows what it is told to."""
+    """One node, whose state the test sets."""
 
     def __init__(self, folder: Path) -> None:
         self.lab: Any = SimpleNamespace(name="lab", folder=folder)

@@ -1,4 +1,4 @@
-"""What the soak's command refuses, before it makes anything."""
+"""The soak command refuses invalid input before it creates anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A run that was interrupted is listed, and its report tells what there is."""
+"""An interrupted run is listed, and its report shows the partial results."""
 
 from __future__ import annotations
 

@@ -189,7 +189,7 @@ async def test_a_switchover_request_uses_patronis_member_names() -> None:
 
 
 async def test_no_switchover_is_sent_to_a_patroni_of_another_cluster() -> None:
-    """Behind forwarded ports, the addresses that Patroni tells may be somebody else's machines from here."""
+    """Behind forwarded ports, the addresses that Patroni reports may belong to unrelated machines."""
     async with patroni(ANSWERS) as (url, heard):
         manager = PatroniManager({"db1-example": url}, "78")
         with pytest.raises(ConnectionError, match="different cluster: expected system identifier 78, got 77"):

@@ -23,7 +23,7 @@ def node(name: str, role: Role, *, lsn: int | None = 1, state: str = "running") 
 
 
 class _Servers:
-    """A cluster whose servers do not answer, or do. paused: whether replay is."""
+    """A fake cluster whose servers respond only if ``answers`` is set."""
 
     def __init__(self, view: ClusterView, *, answers: bool = False) -> None:
         self.spec = load_cluster("streaming")

@@ -1,4 +1,4 @@
-"""Reading a document: three formats, one meaning, limits, and the line of everything."""
+"""Documents mean the same in all three formats, their size is limited, and each value keeps its line number."""
 
 from pathlib import Path
 

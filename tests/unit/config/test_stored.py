@@ -1,4 +1,4 @@
-"""Clusters that Outlast wrote down are read back as they were, without being judged again."""
+"""Clusters that Outlast stored are read back unchanged, without being validated again."""
 
 import json
 

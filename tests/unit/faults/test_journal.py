@@ -1,4 +1,4 @@
-"""An injection is written down before it is made, and forgotten only once it is healed."""
+"""An injection is recorded in the journal before it is made, and removed only once it is healed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Cluster:
 
 
 class Scripted(Fault):
-    """Notes what was in the journal while it acted; acts and heals as it is told."""
+    """A scripted fault that records what the journal held during its injection."""
 
     name = "scripted"
     about = "does as it is told"

@@ -1,4 +1,4 @@
-"""Which links each kind of partition cuts: pure, so every kind and size is tried."""
+"""The links that each kind of partition cuts. The function is pure, so every kind and size is tested."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A fault may say ``manager`` and mean whatever manages the server on a node."""
+"""A fault can name the process ``manager``, which stands for whatever manages the server on a node."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ LIMIT = 64 * 1024 * 1024
 def machine(
     monkeypatch: pytest.MonkeyPatch, *, v1: Path | None = None, v2: Path | None = None, top: Path
 ) -> None:
-    """Have this process be in these groups, of either version."""
+    """Make this process appear to be in these control groups, of either version."""
 
     def group_of(_pid: int | str, controller: str) -> Path | None:
         return v1 if controller else v2

@@ -1,4 +1,4 @@
-"""Mounts are found whatever their names hold: one that is overlooked is one that is left behind."""
+"""Mounts are found whatever characters their names contain. An overlooked mount would be left behind."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A client of PostgreSQL whose host does not answer goes on to its next one, as it would without a port between."""
+"""A PostgreSQL client moves on to its next host if one is down, as it would without the port forwarder."""
 
 from __future__ import annotations
 

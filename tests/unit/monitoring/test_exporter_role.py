@@ -1,4 +1,4 @@
-"""The exporters' role: its password never stands in a statement, which pg_stat_statements and logs would keep."""
+"""The exporter's password never appears in a statement, where pg_stat_statements and the logs would keep it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.systems import credentials
 
 
 class _Connection:
-    """Keeps what it is told to execute. encrypt_password: libpq's own, which asks no server for this method."""
+    """Records the statements. ``encrypt_password`` is libpq's own, which needs no server for this method."""
 
     def __init__(self) -> None:
         self.said: list[str] = []

@@ -179,7 +179,7 @@ def test_an_invalid_alertmanager_message_is_rejected() -> None:
 
 
 def test_the_exporter_imports_no_heavy_library() -> None:
-    """It runs beside a cluster all the time: what only the tool needs would be memory for nothing."""
+    """The exporter runs for the cluster's lifetime, so libraries that only the CLI needs would waste memory."""
     exporter = "outlast.plugins.monitoring.exporter"
     probes = "".join(f"{exporter}.probes.probes_of({system!r}); " for system in EXPORTER_PROBES)
     done = subprocess.run(

@@ -28,7 +28,7 @@ def test_jitter_stays_in_range_and_never_reorders_packets(
         now += gap * MS
         held = wander.delay_ns(now)
         assert max(0, (delay - jitter) * MS) <= held <= (delay + jitter) * MS
-        # Numbers of this size are floats for a moment.
+        # Allow for rounding: these large numbers pass through floats.
         assert now + held >= last_due - 1000
         last_due = now + held
 

@@ -118,7 +118,7 @@ def test_what_a_build_lacks_is_refused_before_a_lab_is_made(cluster: str, said: 
 
 
 class Scripted(PgafService):
-    """A standby with two rows; as a monitor, it has a primary that was briefly assigned draining before each look."""
+    """A standby with two rows. As a monitor, its primary is briefly assigned draining before each poll."""
 
     is_on = True
     log = Path(__file__)

@@ -27,7 +27,7 @@ def batch(pairs: list[Pair], codec: int = 0) -> bytes:
 
 
 class Log(ReplicatedMachines):
-    """With one compacted partition."""
+    """A log with one compacted partition."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder, CREATE)

@@ -1,4 +1,4 @@
-"""Rules of the core that a scenario shows badly, each alone."""
+"""Tests of single rules of the Raft core that are hard to show in a scenario."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def node(number: int = 1, voters: tuple[int, ...] = (1, 2, 3)) -> RawNode:
 
 
 def settle(raw_node: RawNode) -> None:
-    """Do whatever the node asks for, on a disk that is never slow."""
+    """Carry out all the node's pending work, on a disk without latency."""
     while raw_node.has_ready():
         ready = raw_node.ready()
         STORAGE[raw_node].append(ready.entries)
@@ -145,7 +145,7 @@ def settle(raw_node: RawNode) -> None:
 
 
 def ticks_to_campaign(raw_node: RawNode) -> int:
-    """Let time pass without a word from a leader; return after how many ticks the node stands for election."""
+    """Tick without any message from a leader, and return the number of ticks until the node starts an election."""
     for ticks in range(1, 100):
         raw_node.tick()
         if raw_node.role != Role.FOLLOWER:

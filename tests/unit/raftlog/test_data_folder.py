@@ -19,7 +19,7 @@ def config(folder: Path) -> NodeConfig:
 
 
 def used(folder: Path) -> None:
-    """Use a folder as a node does: the log, then the note that there is one."""
+    """Initialise a data directory as a node does: first the log, then the marker that records that it exists."""
     opened = DataFolder(config(folder))
     (folder / "wal").mkdir()
     (folder / "wal" / "1.wal").touch()

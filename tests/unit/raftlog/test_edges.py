@@ -1,4 +1,4 @@
-"""What comes in from outside: frames, requests, config files. All bounded, all refused with a reason."""
+"""Frames, requests and config files are bounded, and invalid ones are refused with a reason."""
 
 from __future__ import annotations
 

@@ -93,7 +93,7 @@ def test_member_that_leaves_does_not_make_the_others_wait() -> None:
 
 
 def test_cooperative_members_keep_what_they_own_and_join_again_for_the_rest() -> None:
-    """KIP-429: what one gives up is handed out in a second rebalance, which its old owner asks for."""
+    """KIP-429: a revoked partition is reassigned in a second rebalance, which its previous owner triggers."""
     world = GroupWorld()
     world.ask(joining("a", says=b"owns 0 1"))
     world.ask(Sync("a", None, 1, {"a": b"01"}))

@@ -73,7 +73,7 @@ class Shards:
             self.note(write)
 
     def lose_power_in_a_write(self) -> None:
-        """Of a batch that was not synced any sectors may be missing. A shard's part of it is then whole or gone."""
+        """Lose arbitrary sectors of an unsynced batch. Each shard's part must then be complete or absent."""
         writes = self.some_writes()
         data = bytearray(self.wal.stage(writes))
         for at in range(0, len(data), 128):

@@ -30,7 +30,7 @@ from outlast.timeout_scaling import scaled_deadline_ns
 
 
 class Switch(Fault):
-    """A fault that holds on the targets in ``held``, which a test changes."""
+    """A fault that is in force on the targets in ``held``, which the test changes."""
 
     about, probe_s = "", 0.01
 

@@ -24,7 +24,7 @@ from outlast.units import NS_PER_S
 
 
 def kernel(proc: Path, *, pressure_us: int | None, stolen: int = 0, running: int = 1) -> Path:
-    """Write what a kernel tells of itself into a folder."""
+    """Write fake kernel statistics into a directory."""
     (proc / "pressure").mkdir(parents=True, exist_ok=True)
     if pressure_us is not None:
         (proc / "pressure/cpu").write_text(
@@ -65,7 +65,7 @@ async def test_a_blocked_event_loop_is_recorded(tmp_path: Path) -> None:
 
 
 class Acks:
-    """A load whose last acknowledgements are those given, one look after another."""
+    """A load that reports the given last acknowledgements, one set for each poll."""
 
     def __init__(self, *looks: int) -> None:
         self.looks = list(looks)
@@ -75,7 +75,7 @@ class Acks:
         return 0
 
     def last_acks(self) -> dict[str, int]:
-        """Return those of the next look; the last stays."""
+        """Return the next set. The last one repeats."""
         self.asked += 1
         return {"append": self.looks.pop(0) if len(self.looks) > 1 else self.looks[0]}
 

@@ -1,4 +1,4 @@
-"""A drill that cannot run is refused before anything is made of it."""
+"""A drill that cannot run is refused before anything is created."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ Row = tuple[int, int, int, int, int]
 
 
 class Table:
-    """A recording, and the table as a node holds it. An op a step of the clock; the clock starts at 1 s."""
+    """A recording, and the table as a node holds it. The clock starts at 1 s, and each op advances it by one step."""
 
     def __init__(self, folder: Path, half_rows: int = 16) -> None:
         self.recorder = Recorder(folder, clients=1, half_rows=half_rows)
@@ -57,7 +57,10 @@ class Table:
         self._record(UPDATE, NONE, outcome, told)
 
     def look(self, at_ns: int | None = None) -> list[str] | None:
-        """Return what a look finds: None when the sums are right, else what judging says."""
+        """Validate the table.
+
+        Return None if the checksums match, or else the problems that the full comparison finds.
+        """
         rows = [self.rows[row] for row in sorted(self.rows)]
         moment = Mark(max(self.rows, default=0), self.newest_updated, at_ns or self.now_ns)
         fixed = str(sum(row[2] for row in rows))

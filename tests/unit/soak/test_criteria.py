@@ -174,7 +174,7 @@ def test_an_insert_with_an_unknown_outcome_explains_one_row_but_not_a_duplicate(
 
 
 def test_an_unknown_update_does_not_explain_a_row_updated_out_of_order() -> None:
-    """Somebody marks a row as updated just when an update of ours is cut off by a failover."""
+    """Someone else marks a row as updated just as a failover interrupts one of the soak's own updates."""
     ops = ops_of(inserted(1, 10), inserted(2, 11), (UPDATE, NONE, Outcome.INFO, 3.0, None))
     finding = judged(ops, [row(1), row(2, state=1, at_us=6)])
     assert finding.anomalies == {"altered": 1}
@@ -309,7 +309,7 @@ def shown(name: str, *, lsn: int | None, state: str = "running", healthy: bool =
 
 
 def test_only_the_dead_node_is_unhealthy_after_the_primary_is_killed() -> None:
-    """Nobody streams then, and no primary says anything of them."""
+    """No standby streams then, and there is no primary to report on them."""
     nodes = (shown("n1", lsn=None, state="unreachable"), shown("n2", lsn=7), shown("n3", lsn=7))
     view = ClusterView(False, None, nodes, "no node accepts writes")
     assert not_healthy(view, ("n1", "n2", "n3")) == ("n1",)

@@ -37,14 +37,14 @@ def run(verdict: str, local: int = 0, **checks: str) -> RunReport:
 
 
 def tell(report: RunReport, expected: Expected | None) -> RunReport:
-    """Return the run as its suite tells it."""
+    """Return the run as its suite reports it."""
     told = judged(report, expected)
     assert isinstance(told, RunReport)
     return told
 
 
 def outcome(report: RunReport) -> str:
-    """Return what the suite says came of its expectation."""
+    """Return the suite's result for its expectation."""
     assert report.expectation is not None
     return report.expectation.outcome
 

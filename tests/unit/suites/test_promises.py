@@ -15,7 +15,7 @@ PROMISE = re.compile(
     r"failover|tak(?:es|en|e) over|another (?:node )?leads|(?:others|members) elect|switchover|move a healthy primary",
     re.IGNORECASE,
 )
-"""What a drill says, in name, title or comment, when somebody else is to lead."""
+"""The words in a drill's name, title or comment that promise a new leader."""
 
 CONDITIONAL = {
     "watchdog-leader-power-off": "only the virtual IP moves",
@@ -24,7 +24,7 @@ CONDITIONAL = {
     "node-drain": "the pod may move and stay primary",
     "primary-pause": "the server may be restarted in place",
 }
-"""Drills that have such words and promise the contrary."""
+"""Drills that use those words but promise that the leader stays."""
 
 
 def promises(path: Path) -> bool:

@@ -53,7 +53,7 @@ def test_an_unknown_suite_is_rejected_with_the_list_of_suites() -> None:
 
 
 async def test_an_interrupted_suite_reports_its_partial_results(tmp_path: Path) -> None:
-    """No lab is needed: the second check is where it is stopped, and whatever comes after has no turn."""
+    """No lab is needed. The suite is interrupted in its second check, so the later ones never run."""
     shown: list[Any] = []
 
     async def passes(_stage: Stage) -> list[Finding]:
@@ -141,7 +141,7 @@ async def test_a_suite_is_invalid_when_a_machine_of_an_attached_cluster_cannot_b
 
 
 async def test_a_test_that_raises_does_not_stop_the_suite_and_its_result_is_stored(tmp_path: Path) -> None:
-    """Each way a member can end by an error: all is told, and what failed is stored."""
+    """However a test of a suite raises an error, the error is reported and the failed run is stored."""
     folders = (tmp_path / str(number) for number in range(9))
     errors = (
         ClusterError("nobody leads"),

@@ -12,7 +12,7 @@ from outlast.systems.http import keep_alive, request
 
 
 async def serve(answer: bytes, *, closes: bool) -> tuple[asyncio.Server, int]:
-    """Serve one answer to every request; closes: hangs up only when it is asked to, or never."""
+    """Send one response to every request. With ``closes``, honour "Connection: close"; otherwise never close."""
 
     async def converse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         head = await reader.readuntil(b"\r\n\r\n")

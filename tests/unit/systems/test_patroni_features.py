@@ -1,4 +1,4 @@
-"""A Patroni is asked only for what it has, which its version tells or, before a release, its source."""
+"""Outlast uses only the features that a Patroni has, judging by its version or, if unreleased, its source."""
 
 from __future__ import annotations
 

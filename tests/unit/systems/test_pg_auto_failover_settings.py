@@ -62,7 +62,7 @@ def test_sync_modes_map_to_sync_standbys_and_voters(sync: str, number: int, vote
 
 def test_the_predicted_outage_is_the_sum_of_the_timeouts() -> None:
     default = settings.outage_model(load_cluster(PRESET))
-    # 5 s between checks, three of 5 s with 2 s between them; then the demote time-out, 30 s, and the margin.
+    # Checks are 5 s apart, with three tries of 5 s and pauses of 2 s. Then the 30 s demote timeout and the margin.
     assert default.outage_s == 24 + 30 + 7
     slower = settings.outage_model(
         load_cluster(PRESET, ["pg_auto_failover.node_considered_unhealthy_timeout=40000"])

@@ -1,4 +1,4 @@
-"""A verifier made here is what a server would have made, and does not hold the password."""
+"""A SCRAM verifier from Outlast equals the server's own, and does not contain the password."""
 
 from __future__ import annotations
 

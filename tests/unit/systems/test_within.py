@@ -1,4 +1,4 @@
-"""A query that is given up has ended before its connection is freed: libpq would crash the process otherwise."""
+"""An abandoned query ends before its connection is freed. Otherwise libpq would crash the process."""
 
 from __future__ import annotations
 

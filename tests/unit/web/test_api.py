@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-with warnings.catch_warnings():  # it would rather have a client that is not in every distribution yet
+with warnings.catch_warnings():  # starlette prefers a client that some distributions lack
     warnings.simplefilter("ignore")
     from starlette.testclient import TestClient
 

@@ -10,7 +10,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
 
 async def consume(bootstrap: str, topic: str, group: str, **settings: str) -> None:
-    """Print what comes until SIGTERM."""
+    """Print the messages until SIGTERM."""
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
     async with AIOKafkaConsumer(

@@ -39,7 +39,7 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "helm-postgresql": ("helm/postgresql.yaml",),
 }
 LINE_A_SETTING = ("haproxy", "pgbouncer", "pgpool")
-"""Formats in which a line is a setting, so that a note for each line can be asked for."""
+"""Formats with one setting per line, for which a note can be required for each line."""
 
 
 class Machine:
