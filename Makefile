@@ -44,7 +44,7 @@ UNIT  := tests/unit tests/tidy
 PURE  := tests/integration tests/negative $(UNIT)
 QUICK := tests/smoke
 MAIN  := tests/main_jobs tests/sim tests/oracle tests/packaging tests/contract/released \
-  $(patsubst %,tests/drills/test_%.py,application assess_program as_written attached clock_steps truth) \
+  $(patsubst %,tests/drills/test_%.py,application assess_program as_written attached clock_steps verdict_accuracy) \
   $(patsubst %,tests/e2e/test_%.py,balancers manual nothing_left own_data pytest_django secrets_in_settings) \
   $(patsubst %,tests/contract/%.py,test_wal_decoding pages/test_report_page programs/test_grafana_schema raftlog/test_clients raftlog/test_java_client) \
   $(patsubst %,tests/contract/%.py,test_assess_program_options test_postgres_parsers programs/test_haproxy_parser programs/test_keepalived_syntax programs/test_pgbouncer_syntax)
