@@ -119,7 +119,7 @@ async def check_refusals(host: Host, written: dict[str, object]) -> None:
 
 
 async def check_pause(host: Host) -> None:
-    """Of the Patronis of a machine, only that of the target is stopped."""
+    """Only the target's Patroni is stopped, although its machine runs several."""
     pause = ("inject", "process_pause", "--lab=orders", "--on=db1", "--for=3s", "--set=process=manager")
     pausing = asyncio.create_task(run_outlast(host, *pause))
     stopped: set[str] = set()

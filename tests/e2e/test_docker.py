@@ -81,7 +81,7 @@ def test_docker_publishes_a_balancer_cluster_on_its_configured_ports() -> None:
         assert "3 rows" in subprocess.run(asked, capture_output=True, text=True, check=True).stdout
         with psycopg.connect(f"{own} port=15433") as connection:
             assert outlast("inject", "host_frozen", "--on", "replica1").code == 0
-            with pytest.raises(psycopg.OperationalError):  # it must not hang either
+            with pytest.raises(psycopg.OperationalError):  # and no hang, although loopback stays up
                 connection.execute("SELECT 1")
     finally:
         assert outlast("down", "--json").json["residue"] == []

@@ -14,7 +14,7 @@ from wheel_env import build_wheel, run, succeed
 import outlast
 
 ENVIRONMENT_MB_MAX = 400
-"""The limit on the environment's size. With all extras it would be about 627 MB."""
+"""The limit on the environment's size. Without the split into extras, it took 627 MB."""
 
 PROJECT = """
 import psycopg, pytest

@@ -35,9 +35,7 @@ def history(
     missing: Iterable[int] = (),
     setup: str = "pgx-hardened",
 ) -> History:
-    """Return a run of 50 s on a cluster that is down from 5 s to 25 s. ``extra`` and ``missing`` alter the final
-    read.
-    """
+    """Return a run of 50 s with an outage from 5 s to 25 s. ``extra`` and ``missing`` alter the final read."""
     rows = []
     for name, its in {setup: attempts, "other-hardened": steady(1, 5, 1000) + steady(25, 50, 1000)}.items():
         with Recorder(folder / name, clients=2) as recorder:

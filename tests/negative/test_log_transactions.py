@@ -32,7 +32,7 @@ def op(event: str, number: int, partitions: Sequence[int] = (0,), **told: Any) -
 def judge(
     ops: Sequence[str], first: Sequence[int], second: Sequence[int] = (), copied: Sequence[int] = ()
 ) -> Finding:
-    """Return a history of two partitions.
+    """Check a history of two partitions.
 
     Args:
         first, second: The contents of the partitions, from offset 0.

@@ -254,9 +254,7 @@ class _Tried:
         return writer != (versions[key][at - 1] if at else NOBODY)
 
     def seen_whole(self, *, causal: bool) -> bool:
-        """Read atomic and causal: whether there is an order in which no reader misses a write of a writer it has
-        seen.
-        """
+        """Check read atomic or causal: in some order, no reader misses a write of a writer that it has seen."""
         if not all(self._agrees_with_itself(self.txns[number]) for number in self.happened):
             return False
         known = self.known()

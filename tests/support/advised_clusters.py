@@ -43,7 +43,7 @@ shared_preload_libraries = 'repmgr'
 }
 _ASSIGNMENT = re.compile(r"\b(it|ttl|[a-z]+(?:[_.][a-z]+)+) to (a command|a few seconds|'[^']*'|\w+)")
 _CHOICES = {"a command": f"'{STOP_COMMAND}'", "a few seconds": "3"}
-"""What the user writes where a correction leaves the value to them."""
+"""The values to use where a correction leaves the choice to the user."""
 _PARAMETERS = ("wal_", "synchronous_", "tcp_")
 """The prefixes of the settings that belong in postgresql.conf."""
 

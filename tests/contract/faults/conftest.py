@@ -67,7 +67,7 @@ def _lab(_session_state: Path) -> Iterator[SharedLab]:
 
 @pytest.fixture(scope="module")
 def _containers(_session_state: Path) -> Iterator[SharedLab]:
-    """No longer than they are needed: two labs at one daemon would want different names."""
+    """Keep the lab for one module only, because two labs on one daemon would need different names."""
     lab = SharedLab(partial(_lab_up, _session_state, runtimes.DOCKER))
     yield lab
     lab.close()

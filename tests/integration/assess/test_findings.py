@@ -247,7 +247,7 @@ async def test_an_outage_beside_split_brain_is_a_recovery_time_if_it_ended_befor
 
 
 class SharingLabs(ScriptedLabs, LocalLabs):
-    """The first run of each drill is on the lab of an earlier one, and goes as ``shared`` says."""
+    """The first run of each drill reuses an earlier drill's lab, and has the result ``shared``."""
 
     shared = Happening()
 
