@@ -81,7 +81,7 @@ class Staging:
 
     @contextmanager
     def drill(self, fault: str, node: str) -> Iterator[subprocess.Popen[str]]:
-        """Run a drill whose fault would last for minutes; the tool is killed when the block ends."""
+        """Run a drill whose fault would last for minutes, and kill Outlast when the block ends."""
         timeline = [{"at": 0.2, "fault": fault, "on": node}]
         drill = {
             "name": "long",

@@ -1,4 +1,4 @@
-"""raftlog and etcd as systems, from outside: up, status, switchover, Kafka clients of the machine, down."""
+"""raftlog and etcd from the command line: up, status, switchover, Kafka clients on this machine, and down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The driver kit on real clusters: the published kinds of trouble appear, and the hardened settings cure them."""
+"""The driver kit on real clusters: the published problems appear, and the hardened settings fix them."""
 
 from __future__ import annotations
 

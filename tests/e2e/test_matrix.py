@@ -1,4 +1,4 @@
-"""The same drill on several systems, from outside."""
+"""The same drill on several systems, from the command line."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ class Without:
 
 sys.meta_path[sys.meta_path.index(PathFinder)] = Without
 """
-"""As if the modules were not installed: the finder of installed modules does not see them."""
+"""Hides modules from the import system, as if they were not installed."""
 
 OUTLAST = "from outlast.cli.main import run; sys.exit(run(sys.argv[1:]))"
 RAFTLOG = "from raftlog.cli import main; sys.exit(main(sys.argv[1:]))"

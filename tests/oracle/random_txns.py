@@ -36,7 +36,7 @@ NEVER_WRITTEN = "99"
 
 @dataclass
 class _Store:
-    """Committed states, oldest first. careless: how often a read is simply wrong."""
+    """The committed states, oldest first. ``careless`` is the probability that a read is wrong."""
 
     lists: bool
     careless: float

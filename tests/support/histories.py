@@ -112,7 +112,7 @@ class Story:
 
 
 def steady(first: float, last: float, *, start: int = 0, every: float = 0.1, **given: object) -> list[Row]:
-    """Return acknowledged appends at a steady pace in [first, last), numbered from start."""
+    """Return evenly spaced acknowledged appends in [first, last), numbered from ``start``."""
     count = round((last - first) / every)
     return [Row(start + i, first + i * every, **given) for i in range(count)]  # type: ignore[arg-type]
 

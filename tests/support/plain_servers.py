@@ -93,7 +93,7 @@ class PlainServers:
 
 @contextlib.contextmanager
 def plain_servers(folder: Path, *, tls: bool = False) -> Iterator[PlainServers]:
-    """Run db1 and its standby db2 for a with block. tls: whether the build must support it."""
+    """Run db1 and its standby db2 during a with block. With ``tls``, the build must support TLS."""
     servers = PlainServers(folder, find(None, tls=tls).bin_dir)
     servers.run("initdb", "-D", folder / "db1", "-U", "postgres", "-A", "trust", "--no-sync")
     with (folder / "db1" / "postgresql.conf").open("a") as file:

@@ -59,7 +59,7 @@ IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
 
 
 def cases(in_test_all: Callable[[str, str], bool], only: str = "") -> list[Any]:
-    """Return each runtime with each fault. in_test_all: whether ``make test-all`` runs the case for these names."""
+    """Return each runtime with each fault. ``in_test_all`` selects the cases that ``make test-all`` runs."""
     return [
         pytest.param(
             runtime,

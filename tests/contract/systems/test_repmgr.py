@@ -1,4 +1,4 @@
-"""repmgr on real servers, from outside."""
+"""repmgr on real servers."""
 
 from __future__ import annotations
 

@@ -215,7 +215,7 @@ def test_an_invalid_marker_is_reported_with_its_test(
 
 
 def test_loading_the_plugin_imports_almost_nothing_of_outlast() -> None:
-    """What every pytest run in the environment pays for: the plugin's own module and the package's name."""
+    """Every pytest run in the environment pays for these imports: the plugin's module and the top-level package."""
     program = (
         "import pytest, sys; before = set(sys.modules); import outlast.pytest_plugin; "
         "print(sorted(name for name in set(sys.modules) - before if not name.startswith('_')))"

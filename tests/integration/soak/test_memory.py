@@ -17,7 +17,7 @@ NODES = [f"pg-node-{number}" for number in range(1, 7)]
 
 
 def kept(duration_s: int) -> int:
-    """Return how many observations of six nodes that never change are kept in so many seconds."""
+    """Return how many observations of six unchanging nodes are kept in the given time."""
     observer: Any = Observer(cast(Cluster, None), max(1.0, duration_s / OBSERVATIONS_A_NODE))
     for second in range(duration_s):
         for node in NODES:

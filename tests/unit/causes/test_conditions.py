@@ -208,7 +208,7 @@ def test_a_restart_after_a_long_power_loss_is_not_blamed_for_the_missing_failove
 def cause_on_a_running_primary(
     faults: Sequence[tuple[str, str, float, float]], *said: Said, refusal: str = ""
 ) -> Cause:
-    """Return the cause of an outage from 20 s to 40 s in strict mode. refusal: the error of new connections."""
+    """Return the cause of an outage from 20 s to 40 s in strict mode. New connections fail with ``refusal``."""
     probes = [seen(at_s, "n1", "primary", 1, source) for at_s in (0, 30) for source in ("node", "dcs")]
     probes += [seen(0, node, "standby", 1) for node in ("n2", "n3")]
     records = [

@@ -57,7 +57,7 @@ def lost_one(
     strays: dict[str, list[int]] | None = None,
     missing: tuple[str, ...] = (),
 ) -> Finding:
-    """Judge a history in which the write of 100 by n1 is lost; durability: what n1 was seen to wait for."""
+    """Judge a history in which n1's write of 100 is lost. ``durability`` is what n1 was seen to wait for."""
     rows = [*steady(0, 1, lsn=10), Row(100, 2, lsn=lsn, outcome=outcome)]
     story = Story(rows, list(range(10)), timeline_starts=BRANCHED, missing=missing, contents=(content("n2"),))
     history = story.history()

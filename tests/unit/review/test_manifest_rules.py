@@ -55,7 +55,7 @@ def _in_own_directory(tmp_path, monkeypatch):
 
 
 def review(*documents, overlay="", **options):
-    """Return the finding of each rule. overlay: the rest of a kustomization that deploys the documents."""
+    """Return each rule's finding. ``overlay`` is the rest of a kustomization that deploys the documents."""
     Path("db.yaml").write_text("---\n".join(documents))
     Path("kustomization.yaml").write_text(f"resources: [db.yaml]\n{overlay}")
     return {item.rule: item for item in review_clusters(["."], **options).items}

@@ -73,7 +73,7 @@ def test_relevant_log_lines_are_kept_once_with_their_time_and_count(
 def collected(
     log: str, lines: list[tuple[int, str]], folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> list[Said]:
-    """Return what is kept of a log whose lines begin so many seconds into a run that began 100 s ago."""
+    """Return what is kept of a log whose lines start at the given offsets into a run that began 100 s ago."""
     began = datetime.now(UTC) - timedelta(seconds=100)
     path = folder / log
     path.write_text("\n".join(written(began + timedelta(seconds=at), "", text) for at, text in lines))

@@ -93,7 +93,7 @@ def test_passwords_appear_only_in_password_files() -> None:
 
 
 class ToolHost(FakeHost):
-    """A host whose PCP tools answer what they are told to."""
+    """A host whose PCP tools give scripted answers."""
 
     def __init__(self, answer: Completed) -> None:
         super().__init__(Path("/lab/hosts/pgpool"), "pgpool", "172.28.0.14")

@@ -22,7 +22,7 @@ from outlast.plugins.postgres.clients.outcome import is_local_commit, outcome_of
         ("57014", "ERROR", Outcome.FAIL),  # cancelled before the commit
         ("57P01", "FATAL", Outcome.INFO),  # terminated
         ("57P02", "FATAL", Outcome.INFO),  # another backend crashed
-        ("57P03", "FATAL", Outcome.INFO),  # starting up, said by a pooler on an open connection
+        ("57P03", "FATAL", Outcome.INFO),  # starting up, from a pooler on an open connection
         ("23505", "ERROR", Outcome.INFO),  # its own value is already stored
         ("23502", "ERROR", Outcome.FAIL),  # not null
         ("08006", "ERROR", Outcome.INFO),  # a pooler lost its server

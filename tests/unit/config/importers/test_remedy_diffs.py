@@ -67,7 +67,7 @@ def _in_own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 async def changes(
     files: Mapping[str, str], settings: Mapping[str, object], *more: str
 ) -> tuple[ConfigChange, ...]:
-    """Write files, and return the changes when the first is assessed. more: the user's --set."""
+    """Write files, and return the changes when the first is assessed. ``more`` has the user's --set options."""
     for name, text in files.items():
         Path(name).write_bytes(text.encode())
     system = "patroni" if "cnpg.yaml" in files else None
