@@ -1,1 +1,1 @@
-"""The rules that apply whichever manager a cluster has."""
+"""The review rules that apply to every cluster, regardless of its cluster manager."""

@@ -27,7 +27,7 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
     ),
 )
 def check_ignored_rules(deployment: Deployment) -> Iterator[Problem]:
-    """A comment must name a rule."""
+    """Report each ``outlast: ignore`` comment that names an unknown rule."""
     for source in deployment.sources:
         for comment in ignore_comments(source):
             if comment.rule not in all_rules():

@@ -11,7 +11,7 @@ from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 _MARKER: Final = re.compile(r"(?m)^(?:<{7}|>{7}|\|{7})(?: |$)")
-"""A line of equals signs does not count by itself, because a script may print one."""
+"""Matches a conflict marker. A line of equals signs is not matched, because a script may print such a line."""
 
 
 @ReviewRule(
@@ -32,7 +32,7 @@ _MARKER: Final = re.compile(r"(?m)^(?:<{7}|>{7}|\|{7})(?: |$)")
     hides_others=True,
 )
 def check_conflict_markers(deployment: Deployment) -> Iterator[Problem]:
-    """Only the programs' own files and scripts count, and only the first marker of each."""
+    """Report the first conflict marker in each configuration file or script."""
     files = [
         *(owner.file for owner in deployment.program_files),
         *(call.script for call in deployment.script_calls),

@@ -15,10 +15,10 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 _OWN_KEYS: Final = re.compile(
     r"state|(wd_)?priority|.*initial.cluster.*|partner_addrs|primary_(conninfo|slot_name)|synchronous_standby_names"
 )
-"""The settings in which hosts are expected to differ."""
+"""Matches the names of the settings that are expected to differ between hosts."""
 _HOSTS_MIN: Final = 3
 _DIFFERENCES_MAX: Final = 20
-"""Files that differ in more settings are not copies of each other."""
+"""The most settings in which a file may differ from the other hosts' files and still count as a copy."""
 
 
 @ReviewRule(
@@ -38,7 +38,10 @@ _DIFFERENCES_MAX: Final = 20
     ),
 )
 def check_copies(deployment: Deployment) -> Iterator[Problem]:
-    """A changed value is reported only if no other rule has more to say about it, on any host."""
+    """Report a setting whose value differs on one host while all other hosts agree.
+
+    The finding is dropped if another rule reports the same setting on any host.
+    """
     if not deployment.is_placed:
         return
     exempt = _witness_files(deployment)
@@ -48,7 +51,10 @@ def check_copies(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _witness_files(deployment: Deployment) -> set[str]:
-    """Return the files of each witness's repmgr and PostgreSQL. It holds no data and never takes over."""
+    """Return the repmgr and PostgreSQL files of the witness hosts.
+
+    These files may differ, because a witness holds no data and is never promoted.
+    """
     return {
         read.file.origin
         for read in deployment.program_files
@@ -74,7 +80,10 @@ def _changed_on_one_host(files: Sequence[ComparableFile]) -> Iterator[Problem]:
 
 
 def _counterpart(usual: ComparableSetting, unique: Sequence[ComparableSetting]) -> ComparableSetting | None:
-    """Return the setting that a host has instead of the usual one. The items of a list share their name."""
+    """Return the setting that a host has in place of ``usual``, or None.
+
+    The items of a list all have the same name, so the most similar value is chosen among them.
+    """
     values = [setting.value for setting in unique if setting.name == usual.name]
     if len(values) > 1 or usual.name == ("pg_hba",):
         values = get_close_matches(usual.value, values[:_DIFFERENCES_MAX], n=1)

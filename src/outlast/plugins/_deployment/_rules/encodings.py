@@ -1,6 +1,6 @@
-"""Rules for files that their program rejects or misreads because of their encoding or their line ends.
+"""Rules for files that their program rejects or misreads because of their encoding or line endings.
 
-tests/contract/programs/test_encodings.py has the programs themselves judge the table below.
+tests/contract/programs/test_encodings.py checks the ``_READERS`` table against the real programs.
 """
 
 from __future__ import annotations
@@ -32,7 +32,12 @@ _GO_YAML: Final = _WIDE - {EncodingFlaw.UTF16} | _NUL | _CODE_PAGE
 
 
 class _FileReader(NamedTuple):
-    """A program, and the flaws that it does not get past. is_confirmed: whether a test runs that program."""
+    """A program that reads one file format.
+
+    Attributes:
+        flaws: The encoding flaws that make the program reject or misread a file.
+        is_confirmed: Whether a test confirms these flaws by running the program.
+    """
 
     name: str
     flaws: frozenset[EncodingFlaw]
@@ -78,7 +83,7 @@ _SKIP_THE_FIRST_LINE: Final = {
 
 
 def fatal_flaws(kind: str, content: bytes) -> dict[EncodingFlaw, int]:
-    """Return the flaws with which the program of a format does not read a file as it was meant, with their lines."""
+    """Return the flaws that make the program for format ``kind`` reject or misread a file, with line numbers."""
     if kind not in _READERS:
         return {}
     return {flaw: line for flaw, line in encoding_flaws(content).items() if flaw in _READERS[kind].flaws}
@@ -116,7 +121,11 @@ def _problem(kind: str, file: HostFile, flaw: EncodingFlaw, line: int) -> Proble
 def _script_problems(
     script: HostFile, calls: list[ScriptCall], wanted: Collection[EncodingFlaw]
 ) -> Iterator[Problem]:
-    """Only the line with ``#!`` must suit the kernel. An interpreter that is started by other means may cope."""
+    """Yield the encoding problems of a script.
+
+    Only the ``#!`` line must be acceptable to the kernel. An interpreter that is started explicitly may
+    tolerate the flaw.
+    """
     is_shell = re.search(r"sh\b", script.as_written.text.partition("\n")[0]) is not None
     for flaw, line in fatal_flaws("script", script.written_content).items():
         if flaw not in wanted:
@@ -148,7 +157,7 @@ def _script_problems(
     ),
 )
 def check_byte_order_marks(deployment: Deployment) -> Iterator[Problem]:
-    """Editors on Windows add this mark, and none shows it."""
+    """Report a byte order mark that the file's program does not skip. Windows editors add the mark invisibly."""
     return _problems(deployment, _BOM)
 
 
@@ -170,7 +179,10 @@ def check_byte_order_marks(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_line_ends(deployment: Deployment) -> Iterator[Problem]:
-    """The kernel takes a carriage return for part of the interpreter's name."""
+    """Report CR line endings that a program misreads, and CRLF line endings in a script.
+
+    In a ``#!`` line, the kernel treats the carriage return as part of the interpreter's name.
+    """
     return _problems(deployment, {*_CR, EncodingFlaw.CRLF})
 
 
@@ -187,5 +199,8 @@ def check_line_ends(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_encodings(deployment: Deployment) -> Iterator[Problem]:
-    """Windows PowerShell writes UTF-16, and older editors write a code page."""
+    """Report UTF-16, UTF-32, NUL bytes or a legacy code page that the file's program cannot read.
+
+    Windows PowerShell writes UTF-16, and older editors use a code page.
+    """
     return _problems(deployment, _WIDE | _NUL | _CODE_PAGE)

@@ -1,4 +1,8 @@
-"""Rules that compare a file with the rest of its host. Only a directory of hosts shows what a host has."""
+"""Rules that compare a file with the rest of its host.
+
+These rules need the files to be arranged in one directory per host, because loose files do not show what else
+a host has.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +66,10 @@ def _interfaces(deployment: Deployment, host: StackHost) -> Iterator[FileSetting
     ),
 )
 def check_virtual_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """Only a host's main address counts, because a further one may be the virtual address that it held."""
+    """Report a virtual address that equals the main address of its host.
+
+    Secondary addresses are ignored, because one of them may be the virtual address that the host was holding.
+    """
     for host in _hosts(deployment):
         for address in _virtual_addresses(deployment, host):
             if address.text.partition("/")[0] == host.address:
@@ -85,10 +92,10 @@ def check_virtual_addresses(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_interfaces(deployment: Deployment) -> Iterator[Problem]:
-    """The ``hosts`` file names a host's interface."""
+    """Report a virtual address on an interface other than the one that the ``hosts`` file gives for the host."""
     is_collected = deployment.stack.observed is not None
     for host in _hosts(deployment):
-        # eth0 is also the name of an interface that is not stated.
+        # eth0 is also the default when the `hosts` file names no interface, so it may be only a guess.
         if host.device == "eth0" and not (is_collected and len(host.addresses) == 1):
             continue
         for interface in _interfaces(deployment, host):
@@ -112,7 +119,10 @@ def check_interfaces(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_scripts(deployment: Deployment) -> Iterator[Problem]:
-    """A directory of hosts need not have every program, so only a script with a similar name counts as evidence."""
+    """Report a script that is missing from its host's files when a script with a similar name exists.
+
+    The host's directory need not contain every program, so a missing file alone is not evidence of a mistake.
+    """
     for host in _hosts(deployment):
         paths = [path for path, file in host.files.items() if file.origin and file.content.startswith(b"#!")]
         scripts = {posixpath.basename(path): path for path in paths}

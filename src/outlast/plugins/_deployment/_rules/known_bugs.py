@@ -1,4 +1,7 @@
-"""The rule for releases with a bug that causes an outage or loses data. Each entry is from the program's own notes."""
+"""The rule for releases with a bug that causes an outage or loses data.
+
+Each entry comes from the program's release notes, commits or issue tracker.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,12 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 
 @dataclass(frozen=True, slots=True)
 class KnownBug:
-    """A bug. backports: its fixes in older series. applies: whether a cluster's settings expose it."""
+    """A bug in some releases of a program.
+
+    Attributes:
+        backports: The releases of older series that also have the fix.
+        applies: Returns whether a cluster's settings expose the cluster to the bug.
+    """
 
     fixed_in: str
     effect: str
@@ -23,7 +31,7 @@ class KnownBug:
     applies: Callable[[Deployment], bool] = lambda _: True
 
     def is_in(self, version: str) -> bool:
-        """Return whether a release has it."""
+        """Return whether the release ``version`` has this bug."""
         series = version_key(version)[:2]
         fix = next(
             (backport for backport in self.backports if version_key(backport)[:2] == series), self.fixed_in
@@ -140,7 +148,10 @@ _BUGS: Final = {
     ),
 )
 def check_releases(deployment: Deployment) -> Iterator[Problem]:
-    """Only ``versions.txt`` shows the releases. The advised one has none of the bugs that apply."""
+    """Report each program whose release, according to ``versions.txt``, has bugs that affect this cluster.
+
+    The recommended release fixes all known bugs that apply to the cluster.
+    """
     listing = deployment.stack.versions_file
     for service in deployment.running(*_BUGS):
         version = service.host.versions.get(service.program)

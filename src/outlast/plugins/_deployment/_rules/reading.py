@@ -1,4 +1,4 @@
-"""Rules that say which files the review could not read, or could read only in part."""
+"""Rules that report the files that the review could not read, or could read only in part."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ UNREADABLE_FILE: Final = ReviewRule(
 
 @UNREADABLE_FILE
 def check_readable(deployment: Deployment) -> Iterator[Problem]:
-    """Every file of a cluster must be read."""
+    """Report each of the cluster's files that could not be read."""
     for file, reason in deployment.stack.unreadable.items():
         yield Problem(FileSetting("", file), {"reason": reason})
 
@@ -54,7 +54,7 @@ def check_readable(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_placed(deployment: Deployment) -> Iterator[Problem]:
-    """Loose files are compared only once their hosts are known."""
+    """Report why loose files could not be assigned to hosts, which some checks require."""
     if error := deployment.placement_error:
         is_limit = isinstance(error, PlacementLimitError)
         words = {
@@ -81,7 +81,7 @@ def check_placed(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_used(deployment: Deployment) -> Iterator[Problem]:
-    """A program's file must be on some host."""
+    """Report each configuration file that no host is known to use."""
     for file, reason in deployment.stack.unused.items():
         yield Problem(FileSetting("", file), {"reason": reason})
 
@@ -103,7 +103,7 @@ def check_used(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_rendered(deployment: Deployment) -> Iterator[Problem]:
-    """The user must learn which settings a clean review says nothing about."""
+    """Report settings in templates, charts or scripts, so that the user knows what the review did not cover."""
     if found := deployment.unreviewable:
         step = str(found.next_step)
         words = {"summary": found.summary, "next_step": step[0].upper() + step[1:]}
@@ -130,6 +130,6 @@ NO_MANAGER: Final = ReviewRule(
 
 @NO_MANAGER
 def check_manager(deployment: Deployment) -> Iterator[Problem]:
-    """A clean review of hosts without a manager would mislead."""
+    """Report hosts among which no cluster manager is configured, because a clean review would be misleading."""
     if deployment.stack.hosts and not any(map(deployment.configured, ("patroni", "repmgrd", "pgpool"))):
         yield Problem(FileSetting("", deployment.stack.origin))

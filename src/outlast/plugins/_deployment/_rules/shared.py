@@ -1,4 +1,4 @@
-"""The rules that several programs can break. Each program's own rules have the checks."""
+"""Rule definitions that several programs share. The check functions are in each program's own rule modules."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from outlast.plugins._deployment.review.rule import ReviewRule, RuleExample
 BLOCKED_WRITES: Final = (
     "Writes stop while no standby is available. With two nodes, losing either stops writes."
 )
-"""The cost of every correction after which commits insist on a standby."""
+"""The ``cost`` text for every correction that makes commits require a standby."""
 SPARE_STANDBY_FIRST: Final = "run at least two standbys, and only then "
-"""Precedes such a correction, unless the cluster is known to have them."""
+"""The prefix for a correction that makes commits require a standby, unless two standbys are known to exist."""
 
 SYNTAX: Final = ReviewRule(
     name="syntax",

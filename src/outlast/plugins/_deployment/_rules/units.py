@@ -25,12 +25,16 @@ _SHORT_STOP_S: Final = 10
 
 def _at(service: HostService, key: str, directive: Directive) -> FileSetting:
     origin = service.host.origin_of(directive.path)
-    is_unit_file = origin.endswith((".service", ".conf"))  # the lab also derives units from Compose files
+    # The lab also derives units from Compose files, and those units have no unit file to report.
+    is_unit_file = origin.endswith((".service", ".conf"))
     return FileSetting("unit", origin if is_unit_file else "", directive.line, (key,), directive.value)
 
 
 def _setting(service: HostService, *keys: str) -> FileSetting:
-    """Return the last of some directives. A missing one is on the line of ExecStart."""
+    """Return the last directive with one of the ``keys``.
+
+    If the unit has none of them, the result has no value and points to the line of ``ExecStart``.
+    """
     if stated := service.unit.last(*keys):
         return _at(service, *stated)
     start = service.unit.last("ExecStart")
@@ -38,7 +42,7 @@ def _setting(service: HostService, *keys: str) -> FileSetting:
 
 
 def _daemons(deployment: Deployment) -> list[HostService]:
-    """Return the services that systemd should restart. PostgreSQL restarts its own processes."""
+    """Return the services that systemd should restart. PostgreSQL is excluded: it restarts its own processes."""
     known = [service for service in deployment.services if service.program not in ("", "postgres")]
     return [service for service in known if service.unit.get("Type") != "oneshot"]
 
@@ -60,7 +64,10 @@ def _daemons(deployment: Deployment) -> list[HostService]:
     ),
 )
 def check_enabled(deployment: Deployment) -> Iterator[Problem]:
-    """Only a directory of hosts shows which services are enabled."""
+    """Report a program that is configured on a host, but that no enabled service starts.
+
+    The check needs one directory per host, because loose files do not show which services are enabled.
+    """
     stack = deployment.stack
     if not stack.is_by_host:
         return
@@ -86,7 +93,11 @@ def check_enabled(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=f"db3{BY_HAND}", bad="pgbouncer", good="postgresql"),
 )
 def check_started_by_hand(deployment: Deployment) -> Iterator[Problem]:
-    """The rules about running hosts report this for hosts that were collected."""
+    """Report a service that is listed as started by hand.
+
+    The check is skipped if ``outlast collect`` observed the hosts, because the rules for running hosts report
+    the same problem.
+    """
     if deployment.stack.observed:
         return
     for service in _daemons(deployment):
@@ -113,7 +124,7 @@ def check_started_by_hand(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_sections(deployment: Deployment) -> Iterator[Problem]:
-    """Each directive works in one section."""
+    """Report each directive that is in the wrong section of its unit, where systemd ignores it."""
     for service in deployment.services:
         for key, directive in service.unit.misplaced:
             yield Problem(_at(service, key, directive), {"section": section_of(key) or "Service"})
@@ -131,7 +142,7 @@ def check_sections(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_UNIT, bad="Restart=no", good="Restart=on-failure"),
 )
 def check_restart(deployment: Deployment) -> Iterator[Problem]:
-    """These values do not restart a process that a signal has killed."""
+    """Report a ``Restart`` value with which systemd does not restart a process that a signal has killed."""
     for service in _daemons(deployment):
         if service.unit.get("Restart", "no") in ("no", "on-success", "on-watchdog"):
             yield Problem(_setting(service, "Restart"))
@@ -153,7 +164,7 @@ def check_restart(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_prevented_restart(deployment: Deployment) -> Iterator[Problem]:
-    """The list overrides Restart."""
+    """Report SIGKILL in ``RestartPreventExitStatus``, which overrides ``Restart``."""
     for service in _daemons(deployment):
         if service.unit.lists_status("RestartPreventExitStatus", -signal.SIGKILL):
             yield Problem(_setting(service, "RestartPreventExitStatus"))
@@ -170,7 +181,7 @@ def check_prevented_restart(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_UNIT, bad="RestartSec=2min", good="RestartSec=1"),
 )
 def check_restart_delay(deployment: Deployment) -> Iterator[Problem]:
-    """The wait adds to the downtime."""
+    """Report a long ``RestartSec``, which adds to the downtime after a crash."""
     for service in _daemons(deployment):
         if service.unit.seconds("RestartSec", default=0) >= _SLOW_RESTART_S:
             yield Problem(_setting(service, "RestartSec"))
@@ -187,7 +198,7 @@ def check_restart_delay(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_UNIT, bad="User=root", good="User=postgres"),
 )
 def check_user(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni starts PostgreSQL as its own user."""
+    """Report a Patroni unit that runs as root. Patroni would then start PostgreSQL as root too."""
     for service in deployment.running("patroni"):
         changes_user = any(posixpath.basename(word) in _CHANGE_THE_USER for word in service.argv[:1])
         if service.unit.get("User", "root") in ("root", "0") and not changes_user:
@@ -208,7 +219,7 @@ def check_user(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_UNIT, bad="KillMode=mixed", good="KillMode=process"),
 )
 def check_kill_mode(deployment: Deployment) -> Iterator[Problem]:
-    """By default, systemd stops all processes of a service whose main one has ended."""
+    """Report a ``KillMode`` with which systemd stops PostgreSQL when Patroni exits, as it does by default."""
     for service in deployment.running("patroni"):
         if service.unit.get("KillMode") not in ("process", "none"):
             mode = _setting(service, "KillMode")
@@ -229,7 +240,10 @@ def check_kill_mode(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_stop_signals(deployment: Deployment) -> Iterator[Problem]:
-    """A unit with ExecStop may have stopped PostgreSQL by then."""
+    """Report ``KillMode=control-group`` in Patroni's unit, which signals every PostgreSQL process.
+
+    A unit with ``ExecStop`` is exempt, because that command may stop PostgreSQL before the signals are sent.
+    """
     for service in deployment.running("patroni"):
         if service.unit.get("KillMode", "control-group") == "control-group" and not service.unit.get(
             "ExecStop"
@@ -260,7 +274,7 @@ def check_stop_signals(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_managers(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni decides in which role a server starts."""
+    """Report a PostgreSQL service on a host where Patroni must decide in which role the server starts."""
     managed = {service.host.name for service in deployment.running("patroni")}
     for service in deployment.running("postgres"):
         if service.host.name in managed:
@@ -293,7 +307,7 @@ _REQUIRES_STORE: Final = ReviewRule(
 
 @_REQUIRES_STORE
 def check_requirements(deployment: Deployment) -> Iterator[Problem]:
-    """Stopping or restarting a unit does the same to those that require it."""
+    """Report a Patroni unit that ``Requires`` the DCS, because stopping the DCS member then stops Patroni."""
     return _ties_to_store(deployment, "Requires")
 
 
@@ -310,7 +324,10 @@ def check_requirements(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_bindings(deployment: Deployment) -> Iterator[Problem]:
-    """With BindsTo, even a crash of the member stops Patroni."""
+    """Report a Patroni unit that is tied to the DCS by ``BindsTo`` or ``PartOf``.
+
+    With ``BindsTo``, even a crash of the DCS member stops Patroni.
+    """
     yield from _ties_to_store(deployment, "BindsTo")
     yield from _ties_to_store(deployment, "PartOf")
 
@@ -328,7 +345,7 @@ def check_bindings(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_kill_signal(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni cannot handle SIGKILL."""
+    """Report a Patroni unit that is stopped with SIGKILL, which Patroni cannot handle."""
     for service in deployment.running("patroni"):
         if service.unit.get("KillSignal") in ("SIGKILL", "KILL", "9"):
             yield Problem(_setting(service, "KillSignal"))
@@ -348,7 +365,7 @@ def check_kill_signal(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_stop_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """A timeout of 0 means none."""
+    """Report a stop timeout that is too short for Patroni. A value of 0 disables the timeout."""
     keys = ("TimeoutStopSec", "TimeoutSec")
     for service in deployment.running("patroni"):
         if 0 < service.unit.seconds(*keys, default=0) < _SHORT_STOP_S:

@@ -33,7 +33,7 @@ _DAILY: Final = ("db1/etc/apt/apt.conf.d/20auto-upgrades", "", 'APT::Periodic::U
     ),
 )
 def check_restarts(deployment: Deployment) -> Iterator[Problem]:
-    """Restarting Patroni also restarts its PostgreSQL."""
+    """Report the cluster's services that unattended upgrades restart. Restarting Patroni restarts PostgreSQL too."""
     services = [service for service in deployment.services if service.program and service.argv]
     for host in deployment.stack.hosts:
         upgrades = AutomaticUpgrades(host)
