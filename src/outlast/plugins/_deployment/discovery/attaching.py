@@ -1,4 +1,4 @@
-"""Gives the files of proxies, stores, servers and units to the clusters that they belong to."""
+"""Assigns the files of proxies, DCS members, servers and systemd units to their clusters."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from outlast.plugins._deployment.discovery.serving import (
 
 
 def attach_files(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> list[FoundFile]:
-    """Add each file to its clusters, and return those that have none.
+    """Add each file to the clusters that it belongs to, and return the files that belong to no cluster.
 
-    A file belongs to the clusters beside it. From farther away, it must name a cluster that has no such file yet,
-    or lie beside a file that does.
+    A file belongs to the clusters near it in the directory tree. A more distant file must either mention a
+    cluster that has no file of that kind yet, or share a directory with a file that does.
     """
     owners = {file: near_owners(file, clusters) for file in files}
     _drop_guessed_live_settings(owners, clusters)
@@ -48,7 +48,11 @@ def attach_files(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -
 def _drop_guessed_live_settings(
     owners: dict[FoundFile, list[LooseCluster]], clusters: Sequence[LooseCluster]
 ) -> None:
-    """Of several outputs of show-config that differ, a cluster keeps only one that the user or its path singles out."""
+    """Remove ambiguous ``patronictl show-config`` dumps from ``owners``.
+
+    If several different dumps could belong to a cluster, the cluster keeps a dump only if the user named the
+    file or its path is the single best match.
+    """
     dumps = [file for file in owners if file.kind == "patronictl"]
     for cluster in clusters:
         own = [file for file in dumps if cluster in owners[file]]
@@ -87,11 +91,11 @@ def _add(owners: dict[FoundFile, list[LooseCluster]]) -> None:
 
 
 def near_owners(file: FoundFile, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
-    """Return the clusters that a file belongs to because of where it is. Its content decides among equals."""
+    """Return the clusters that a file belongs to, judging by its location. The file's content breaks ties."""
     if file.kind == "patronictl" and not file.listed.root:
         return _owners_of_live_settings(file, clusters)
     closest = closest_clusters(file.listed, clusters)
-    if not file.listed.root:  # the user named it, so its content comes first
+    if not file.listed.root:  # The user named this file, so its content matters more than its location.
         closest = closest if _served(file, closest) else _served(file, clusters) or closest
     chosen = _served(file, closest)
     if not chosen:
@@ -102,7 +106,7 @@ def near_owners(file: FoundFile, clusters: Sequence[LooseCluster]) -> list[Loose
 
 
 def _owners_of_live_settings(file: FoundFile, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
-    """Nothing in the output of show-config names its cluster, so only its path can."""
+    """Return the clusters of a ``show-config`` dump, judging by its path, because the dump names no cluster."""
     possible = [cluster for cluster in clusters if cluster.members[0].file.kind == "patroni"]
     return best_of(
         closest_clusters(file.listed, possible),
@@ -113,7 +117,7 @@ def _owners_of_live_settings(file: FoundFile, clusters: Sequence[LooseCluster]) 
 def _far_owners(file: FoundFile, clusters: Sequence[LooseCluster], *, is_owned: bool) -> list[LooseCluster]:
     possible = [cluster for cluster in clusters if not cluster.excludes(file.listed)]
     if is_owned:
-        # Unrelated projects use the same short names, such as etcd.
+        # Require a host name with a dot, because unrelated projects use the same short names, such as etcd.
         possible = [cluster for cluster in possible if _has_full_names(cluster, file)]
     served = _served(file, possible)
     if file.kind not in STORE_KINDS:
@@ -146,7 +150,7 @@ def _served(file: FoundFile, clusters: Sequence[LooseCluster]) -> list[LooseClus
 
 
 def _can_use(cluster: LooseCluster, file: FoundFile) -> bool:
-    """Return whether a file that does not name a cluster could still be its own."""
+    """Return whether a file could belong to a cluster even though the file does not mention that cluster."""
     if file.kind == "patronictl":
         return cluster.members[0].file.kind == "patroni"
     if not file.listed.root or file.problem:
@@ -155,7 +159,7 @@ def _can_use(cluster: LooseCluster, file: FoundFile) -> bool:
         return any(member.store_kind in (file.kind, "") for member in cluster.members if member.key.namespace)
     if file.kind in ("variables", "vip-manager"):
         return cluster.members[0].file.kind == "patroni"
-    if file.kind == "haproxy":  # its other sections may be in another file
+    if file.kind == "haproxy":  # HAProxy's configuration may be split over several files.
         return fronts_postgres(file) or (
             file.listed.parts[-2:-1] == ("conf.d",) and "server" not in file.words
         )
@@ -167,13 +171,13 @@ def _scope_of(cluster: LooseCluster) -> str:
 
 
 def _scope_in_path(file: FoundFile, cluster: LooseCluster) -> int:
-    """Return the length of a cluster's scope if a file's path has it, or else 0."""
+    """Return the length of the cluster's Patroni scope if the scope occurs in the file's path, or else 0."""
     scope, path = _scope_of(cluster), "/".join(file.listed.parts).lower()
     return len(scope) if re.search(rf"(?<![a-z0-9]){re.escape(scope)}(?![a-z0-9])", path) else 0
 
 
 def _mentions(file: FoundFile, cluster: LooseCluster) -> tuple[int, ...]:
-    """Return how clearly a file's path and text point to a cluster."""
+    """Return a sortable score for how clearly a file's path and text point to a cluster."""
     scope = _scope_of(cluster)
     hosts = {host for member in cluster.members for host in member.hosts}
     subnets = {word.rpartition(".")[0] for word in file.words} - {""}

@@ -1,4 +1,4 @@
-"""Sorts loose files into clusters."""
+"""Groups loose files, which are not arranged in one directory per host, into clusters."""
 
 from __future__ import annotations
 
@@ -78,7 +78,10 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
 def _with_fragments(
     found: Sequence[FoundFile], listed: Sequence[ListedFile]
 ) -> tuple[list[FoundFile], list[ListedFile]]:
-    """Return both lists, in which the first file of a directory that Patroni merges stands for all of them."""
+    """Return ``found`` and ``listed`` with each directory that Patroni merges reduced to its first file.
+
+    The other files of the directory become the ``fragments`` of that first file.
+    """
     by_path = {file.path: file for file in found}
     firsts = find_fragmented(listed, by_path)
     later = {fragment.path for first in firsts for fragment in first.fragments}
@@ -90,13 +93,17 @@ def _with_fragments(
 
 
 def _without_link_targets(found: list[FoundFile], listing: FileListing) -> list[FoundFile]:
-    """A file that hosts share through links is theirs."""
+    """Drop the files that are targets of symlinks in host directories, because they belong to those hosts."""
     linked = {os.path.realpath(file.path) for file in listing.on_hosts if not file.is_regular}
     return [file for file in found if not linked or file.real_path not in linked]
 
 
 def _unused_twins(found: Sequence[FoundFile]) -> set[str]:
-    """Of a file and its rendered copy, only one counts. That is the copy, unless a Compose project does without it."""
+    """Return the paths to ignore where both a file and its rendered copy exist.
+
+    The original is ignored, unless Compose projects run the program and none of them mentions the copy. In
+    that case, the copy is ignored.
+    """
     usable = {file.path: file for file in found if file.kind and not file.is_template}
     projects = [file for file in usable.values() if file.kind == "compose"]
     unused = set()
@@ -111,12 +118,15 @@ def _unused_twins(found: Sequence[FoundFile]) -> set[str]:
 
 
 def _is_manager(file: FoundFile) -> bool:
-    """A pgpool.conf without backends is a part of another, or stock."""
+    """Return whether a file configures a cluster manager.
+
+    A pgpool.conf without backends does not count: it is an included fragment or an unedited default file.
+    """
     return file.kind in MANAGER_KINDS and (file.kind != "pgpool" or "backend_hostname" in file.code)
 
 
 def _each_once(files: Sequence[FoundFile]) -> list[FoundFile]:
-    """Leave out the links to other files of the list. Nodes that share only a fragment stay."""
+    """Drop the symlinks to other files in the list. A symlink that has fragments is a separate node, and is kept."""
     regular = {file.real_path for file in files if file.listed.is_regular}
     return [
         file for file in files if file.listed.is_regular or file.fragments or file.real_path not in regular
@@ -126,14 +136,15 @@ def _each_once(files: Sequence[FoundFile]) -> list[FoundFile]:
 def _read_projects(files: Sequence[FoundFile], managers: Sequence[FoundFile]) -> Projects:
     if not files or not managers:
         return {}
-    from outlast.plugins._deployment.discovery.compose import read_services  # here: it is slow to import
+    # Imported here, because the module is slow to load.
+    from outlast.plugins._deployment.discovery.compose import read_services
 
     usual_first = sorted(files, key=lambda file: (len(file.listed.parts), len(file.listed.name)))
     return {file: read_services(file, managers) for file in usual_first}
 
 
 def _members(managers: Sequence[FoundFile], projects: Projects) -> Iterator[ClusterMember]:
-    """Yield a member for each container that runs a file, and for each file that none runs."""
+    """Yield one member for each container that runs a manager's file, and one for each remaining file."""
     project_of: dict[tuple[FoundFile, tuple[str, ...]], FoundFile] = {}
     for compose, services in projects.items():
         for service in services:
@@ -179,7 +190,8 @@ def _group(
 def _behind_pgpool(pooler: ClusterMember, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
     closest = closest_clusters(pooler.file.listed, clusters)
     named = served_by(pooler.file, [cluster.members for cluster in closest])
-    # Names and addresses cannot be compared, but two sets of addresses can.
+    # A host name may refer to any IP address, so a mismatch rules out a cluster only if both sides use
+    # addresses.
     comparable = [cluster for cluster in closest if _has_only_addresses([pooler, *cluster.members])]
     near = [cluster for cluster in near_owners(pooler.file, clusters) if cluster not in comparable]
     return [cluster for cluster in closest if cluster.members in named] or near
@@ -197,7 +209,7 @@ def _add_project(
     finder: CompanionFinder,
     usable: Sequence[FoundFile],
 ) -> None:
-    """Give a Compose file, and what its containers get, to the clusters whose nodes or whose DCS it runs."""
+    """Add a Compose file and its containers' input files to the clusters whose nodes or DCS the project runs."""
     runs = {file for service in services for file in service.managers}
     owners = [cluster for cluster in clusters if _is_started_by(cluster, compose, runs)]
     if not runs:
@@ -227,7 +239,7 @@ def _is_started_by(cluster: LooseCluster, compose: FoundFile, runs: set[FoundFil
 
 
 def _is_supported_by(cluster: LooseCluster, services: Sequence[ComposeService]) -> bool:
-    """Return whether a project that runs no given manager's file has a host that a cluster names."""
+    """Return whether one of the Compose services is a node or a DCS host that the cluster's files name."""
     named = {host for member in cluster.members for host in member.hosts | member.stores}
     return any(service.hosts & named for service in services)
 
@@ -235,7 +247,7 @@ def _is_supported_by(cluster: LooseCluster, services: Sequence[ComposeService]) 
 def _add_damaged_peers(
     cluster: LooseCluster, listed: Sequence[ListedFile], found: dict[str, FoundFile]
 ) -> None:
-    """Add the files that are named like those of its nodes, such as a third ``db3.yml``, but were not recognised."""
+    """Add the unrecognised files that are named like the cluster's node files, such as ``db3.yml``."""
     series: dict[str, list[ClusterMember]] = defaultdict(list)
     for member in cluster.members:
         series[without_numbers(member.file.listed.parts)].append(member)
@@ -262,7 +274,11 @@ def _as_damaged(file: FoundFile) -> FoundFile | None:
 
 
 def _add_unusable(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> list[FoundFile]:
-    """Add the templates, empty files and unreadable files that stand for a cluster's file. Return the others."""
+    """Add templates, empty files and unreadable files to the clusters whose files they appear to be.
+
+    Returns the unreadable files that have no cluster, if they are named like a manager's file or the user
+    named them.
+    """
     unowned = []
     for file in files:
         kind = file.kind or kind_by_name("/".join(file.listed.parts))

@@ -1,4 +1,8 @@
-"""Finds the files that have no format of their own, but that a cluster's files name or that its programs look for."""
+"""Finds companion files, such as scripts and password files.
+
+A companion is not recognised by its content. Either a cluster's files refer to it, or a program looks for it
+under a conventional name.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,15 @@ _RELATIVE_PATH: Final = re.compile(
     r"""(?m)^[ \t]*(?:[%!]?include\w*|auth_(?:hba_)?file|recovery_1st_stage_command|custom_conf)[ =:]+["']?([\w./-]+)"""
 )
 _STANDARD_NAMES: Final = ("postgresql.conf", "pg_hba.conf")
-"""Too many files have these names for a path to identify one."""
+"""File names that are too common to identify a companion by name alone."""
 
 
 class CompanionFinder:
-    """An index of the listed files by their names. recognised: by path."""
+    """Finds the companion files of clusters, using an index of the listed files by name.
+
+    Args:
+        recognised: The files that were already recognised, by path.
+    """
 
     def __init__(self, listed: Sequence[ListedFile], recognised: dict[str, FoundFile]) -> None:
         self._recognised = recognised
@@ -50,7 +58,7 @@ class CompanionFinder:
                 self._in_trees.append(file)
 
     def add_to(self, cluster: LooseCluster, clusters: Sequence[LooseCluster]) -> None:
-        """Add a cluster's companions, and theirs in turn."""
+        """Add a cluster's companion files to it, including the files that those companions refer to."""
         trees = {_tree_of(file.listed) for file in cluster.files} - {()}
         expected = [
             file for file in self._conventional if cluster.is_near(file) and _is_awaited(file, cluster)
@@ -58,7 +66,7 @@ class CompanionFinder:
         expected += [file for file in self._in_trees if _tree_of(file) in trees]
         seen = {file.path for file in cluster.files}
         self._add(cluster, [file for file in expected if cluster in closest_clusters(file, clusters)], seen)
-        for file in cluster.files:  # grows while it is walked
+        for file in cluster.files:  # The list grows during the loop.
             for name in sorted(_names_in(file)):
                 named = [
                     other for other in self._by_name.get(name, ()) if _may_be_named(other, cluster, clusters)
@@ -72,13 +80,16 @@ class CompanionFinder:
                 cluster.add(self.companion(file))
 
     def companion(self, file: ListedFile) -> FoundFile:
-        """Return a file as a companion. A template then has no format, because a script renders it."""
+        """Return a listed file as a companion. A template gets no format, because a script must render it first."""
         known = self._recognised.get(file.path)
         return known if known and known.kind and not known.is_template else as_companion(file)
 
 
 def _names_of(file: ListedFile) -> Iterator[str]:
-    """Yield the names that a path may end in. ``db1-check.sh`` can be a host's ``check.sh``."""
+    """Yield the base names by which other files may refer to this file.
+
+    For example, ``db1-check.sh`` may be installed as ``check.sh`` on a host.
+    """
     yield file.name
     if "." in file.name:
         yield from (file.name[mark.end() :] for mark in re.finditer("[-_]", file.name.rpartition(".")[0]))
@@ -87,7 +98,8 @@ def _names_of(file: ListedFile) -> Iterator[str]:
 
 
 def _names_in(file: FoundFile) -> set[str]:
-    if file.kind in ("compose", "setup"):  # their paths are on other machines, or matter only to them
+    # The paths in these files are on other machines, or do not concern the cluster's programs.
+    if file.kind in ("compose", "setup"):
         return set()
     paths = _ABSOLUTE_PATH.findall(file.code) + _RELATIVE_PATH.findall(file.code)
     return {posixpath.basename(path.rstrip("/")) for path in paths}
@@ -99,12 +111,18 @@ def _tree_of(file: ListedFile) -> tuple[str, ...]:
 
 
 def _is_awaited(file: ListedFile, cluster: LooseCluster) -> bool:
-    """Without Patroni, the lab's own postgresql.conf includes a directory ``conf.d``."""
+    """Return whether a cluster would use a file that has a conventional name.
+
+    Files in ``conf.d`` are used only without Patroni, when the lab's postgresql.conf includes that directory.
+    """
     return file.parts[-2:-1] != ("conf.d",) or not cluster.has("patroni")
 
 
 def _may_be_named(file: ListedFile, cluster: LooseCluster, clusters: Sequence[LooseCluster]) -> bool:
-    """A name such as ``data`` or ``conf.d`` says too little about a file that is far away."""
+    """Return whether a reference in the cluster's files may mean this file.
+
+    A generic name such as ``data`` or ``conf.d`` identifies a file only if the file is near the cluster.
+    """
     is_specific = "." in file.name and file.parts[-2:-1] != ("conf.d",)
     return cluster in closest_clusters(file, clusters) and (is_specific or cluster.is_near(file))
 

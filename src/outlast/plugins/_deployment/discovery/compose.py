@@ -29,12 +29,14 @@ _PROGRAM: Final = re.compile("|".join((*MANAGER_KINDS, *_SUPPORTING)), re.IGNORE
 
 @dataclass(frozen=True, slots=True)
 class ComposeService:
-    """A container that runs a program of a cluster.
+    """A container that runs one of a cluster's programs.
 
     Attributes:
-        stated: The variables that are neither passwords nor left to the user's shell, with their lines.
-        inputs: The absolute paths of the files and directories that it mounts or copies. They may have wildcards.
-        managers: The files of Patroni, repmgr or Pgpool-II that it runs.
+        stated: The environment variables with their locations, except for passwords and for variables whose
+            value comes from the user's shell.
+        inputs: The absolute paths of the files and directories that the container mounts or copies. They may
+            have wildcards.
+        managers: The Patroni, repmgr or Pgpool-II files that the container uses.
     """
 
     name: str
@@ -45,7 +47,7 @@ class ComposeService:
     managers: Sequence[FoundFile] = ()
 
     def takes(self, file: ListedFile) -> bool:
-        """Return whether it gets a file."""
+        """Return whether a file is among the container's inputs."""
         return any(_covers(source, file.absolute_path) for source in self.inputs)
 
 
@@ -58,7 +60,7 @@ def _covers(source: str, path: str) -> bool:
 
 
 def read_services(file: FoundFile, managers: Sequence[FoundFile]) -> list[ComposeService]:
-    """Return the services of a Compose file that may be a cluster's."""
+    """Return the services of a Compose file that may belong to a cluster."""
     directory = file.listed.parts[:-1]
     below = [manager for manager in managers if manager.listed.parts[: len(directory)] == directory]
     named = [manager for manager in managers if manager.listed.name.lower() in file.words]
@@ -71,13 +73,16 @@ def read_services(file: FoundFile, managers: Sequence[FoundFile]) -> list[Compos
             for name, service in as_mapping(project.model.get("services")).items()
         ]
         return [service for member in classify(containers) for service in _service(file, member, managers)]
-    except ConfigError:  # placing the files reports that
+    except ConfigError:  # The error is reported later, when the files are assigned to hosts.
         own = [manager for manager in named if manager in below]
         return [ComposeService("", managers=own)] if own else []
 
 
 def with_implied_build(compose_file: Path, service: Tree) -> Tree:
-    """Return a service with the Dockerfile beside it, if its image is one that no registry has."""
+    """Return the service with an added ``build`` key if its image seems to be built locally.
+
+    That is assumed for a Patroni image without a namespace when a Dockerfile is next to the Compose file.
+    """
     image = service["image"] if isinstance(service.get("image"), Text) else ""
     is_local = "build" not in service and "/" not in image and "patroni" in image
     if not is_local or not compose_file.with_name("Dockerfile").is_file():

@@ -74,7 +74,7 @@ _USUAL_DIRECTORIES: Final = _set_of(
     "shared systemd system unit units service services sysctl script scripts bin sbin usr local var lib opt main",
     "data setup provision",
 )
-"""The words of directories that divide one cluster's files, rather than set them apart from other things."""
+"""Words in the names of directories that subdivide one cluster's files, rather than separate clusters."""
 
 
 def words_in(names: Iterable[str]) -> set[str]:
@@ -88,7 +88,7 @@ def environments_in(names: Iterable[str]) -> frozenset[str]:
 
 
 def are_usual_directories(names: Iterable[str], own_words: Collection[str]) -> bool:
-    """Return whether directories are named after programs, roles, or a cluster's own words."""
+    """Return whether directory names consist only of program names, role names and the words in ``own_words``."""
     return all(word in _USUAL_DIRECTORIES or word in own_words for word in words_in(names))
 
 
@@ -115,29 +115,29 @@ def is_configuration_name(name: str) -> bool:
 
 
 def mentions_program(name: str) -> bool:
-    """Return whether a file's name has that of a cluster's program in it."""
+    """Return whether a file name contains the name of a cluster program, such as ``patroni``."""
     return _PROGRAM.search(name.lower()) is not None
 
 
 def kind_by_name(path: str) -> str:
-    """Return the format whose usual name a path has, or ""."""
+    """Return the format that a path's file name conventionally indicates, or ""."""
     if not _MAIN_FILE.fullmatch(path.lower()):
         return ""
     return next(kind for kind, pattern in _MAIN_FILES.items() if re.fullmatch(pattern, path.lower()))
 
 
 def is_spare_name(name: str) -> bool:
-    """Return whether a name is that of a sample or a backup copy, whatever lies beside it."""
+    """Return whether a file name by itself marks a sample or a backup copy."""
     return _SPARE.fullmatch(name.lower()) is not None
 
 
 def originals_of(name: str) -> set[str]:
-    """Return the names of which a file would be a copy, such as ``db1.yml`` for ``db1-old.yml``."""
+    """Return the names of the files that this file may be a copy of, such as ``db1.yml`` for ``db1-old.yml``."""
     name = name.lower()
     originals = {_COPY_MARK.sub("", name), name.removesuffix(".txt"), name.rstrip("~")}
     if is_spare_name(name):
         originals.add(name.rpartition(".")[0])
-    elif "keepalived" in name and "backup" in name:  # that is a role in VRRP
+    elif "keepalived" in name and "backup" in name:  # Here, "backup" is the VRRP role.
         return set()
     return originals - {name}
 
@@ -148,7 +148,10 @@ def rendered_paths(path: str) -> list[str]:
 
 
 def is_spare_directory(name: str, siblings: Sequence[str]) -> bool:
-    """Return whether a directory holds old copies. Beside ``master``, ``backup`` is a host."""
+    """Return whether a directory holds old copies.
+
+    A directory ``backup`` next to ``master`` or ``primary`` is treated as a host instead.
+    """
     is_role = name.lower().rstrip("0123456789") == "backup" and bool(
         words_in(siblings) & {"master", "primary"}
     )
@@ -156,7 +159,7 @@ def is_spare_directory(name: str, siblings: Sequence[str]) -> bool:
 
 
 def without_numbers(parts: Sequence[str], own_names: Iterable[str] = ()) -> str:
-    """Return what the paths of a series have in common, such as ``node#/patroni.yml``."""
+    """Return a path with its numbers and ``own_names`` replaced by ``#``, such as ``node#/patroni.yml``."""
     path = "/".join(parts).lower()
     for name in sorted(filter(None, own_names), key=len, reverse=True):
         if not name[-1].isdigit():

@@ -1,4 +1,7 @@
-"""Opens the listed files that may be a cluster's, and recognises them. The first bytes rule out most others."""
+"""Opens the listed files that may belong to a cluster, and recognises their formats.
+
+Most unrelated files are ruled out by their first bytes.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ _CHANGES_CLUSTER: Final = re.compile(
     rf"|systemctl +(disable|mask).{{0,300}}(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer)"
     rf"|(\bsed +-i|\btee\b|>).{{0,300}}{_MANAGED}[\w/.-]*\.(ya?ml|conf|cfg|ini|json|service)"
 )
-"""Commands with which a set-up script makes production differ from the other files."""
+"""Matches the commands with which a setup script changes a cluster beyond what its configuration files show."""
 _SCRIPT_KEYWORDS: Final = (
     *(
         b"patroni",
@@ -64,13 +67,13 @@ _SCRIPT_KEYWORDS: Final = (
 
 @dataclass(eq=False)
 class FoundFile:
-    """A listed file, with what is known about it.
+    """A listed file, with its content and its recognised format.
 
     Attributes:
-        kind: Its format; ``setup`` for a script that changes a cluster; or "" for any other file.
-        text: Its decoded text, or "" if it was not read.
-        problem: Why it cannot be read, or "".
-        fragments: If it is the first file of a directory that Patroni merges, the others in their order.
+        kind: The file's format; ``setup`` for a script that changes a cluster; or "" for any other file.
+        text: The decoded text, or "" if the file was not read.
+        problem: Why the file cannot be read, or "".
+        fragments: For the first file of a directory that Patroni merges, the remaining files in merge order.
     """
 
     listed: ListedFile
@@ -82,42 +85,42 @@ class FoundFile:
 
     @property
     def path(self) -> str:
-        """Its path as the user would write it."""
+        """The file's path as the user would write it."""
         return self.listed.path
 
     @property
     def source(self) -> Source:
-        """Its path and text."""
+        """The file's path and text."""
         return Source(self.path, self.text)
 
     @cached_property
     def real_path(self) -> str:
-        """Its absolute path without links."""
+        """The file's absolute path without links."""
         return os.path.realpath(self.path)
 
     @cached_property
     def code(self) -> str:
-        """Its text without comments."""
+        """The file's text without comments."""
         return code_of(self.text)
 
     @property
     def is_blank(self) -> bool:
-        """Whether it is empty. HAProxy has no defaults to run with, so its file is also blank with only comments."""
+        """Whether the file is empty. An haproxy.cfg with only comments counts too, because HAProxy has no defaults."""
         return not (self.code if self.listed.name == "haproxy.cfg" else self.text).strip()
 
     @cached_property
     def words(self) -> frozenset[str]:
-        """The names, addresses and numbers that it mentions, in lower case."""
+        """The names, addresses and numbers that the file mentions, in lower case."""
         return frozenset(re.findall(r"\w[\w.-]*", self.code.lower()))
 
     @cached_property
     def environments(self) -> frozenset[str]:
-        """The environments that its path mentions."""
+        """The environments, such as ``prod``, that the file's path mentions."""
         return file_names.environments_in(self.listed.parts)
 
 
 def recognise_files(listed: Sequence[ListedFile]) -> list[FoundFile]:
-    """Return those that may be a cluster's, or that mention Patroni's variables. Raises ConfigError."""
+    """Return the files that may belong to a cluster or that mention Patroni's variables. Raises ConfigError."""
     found: list[FoundFile] = []
     count = 0
     for candidate in candidate_files(listed):
@@ -185,7 +188,10 @@ def _is_saved_as_text(file: FoundFile, kind: str) -> bool:
 
 
 def _content(listed: ListedFile, *, is_script: bool) -> bytes | None:
-    """Return up to one byte more than the limit, or None if the start rules the file out. Raises ConfigError."""
+    """Return a file's content, or None if the file is irrelevant. Raises ConfigError.
+
+    At most ``BYTES_MAX`` + 1 bytes are read, so that the caller can detect an oversized file.
+    """
     if not listed.is_regular and (reason := unreadable_reason(Path(listed.path), Path(listed.root or "/"))):
         raise ConfigError(reason)
     try:
@@ -250,7 +256,7 @@ def unreadable_reason(path: Path, root: Path) -> str:
 
 
 def read_whole(listed: ListedFile) -> FoundFile:
-    """Return a file's text, or why it cannot be read, whatever it starts with."""
+    """Read a file even if its first bytes look irrelevant. If reading fails, the result's ``problem`` is set."""
     if reason := unreadable_reason(Path(listed.path), Path(listed.root or "/")):
         return FoundFile(listed, problem=reason)
     try:
@@ -261,6 +267,6 @@ def read_whole(listed: ListedFile) -> FoundFile:
 
 
 def as_companion(listed: ListedFile) -> FoundFile:
-    """Return a file that another one names, such as a script. It may be large or binary."""
+    """Read a file that another file refers to, such as a script. A large or binary file is not an error."""
     file = read_whole(listed)
     return FoundFile(listed) if file.problem and file.text else file

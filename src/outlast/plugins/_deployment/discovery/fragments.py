@@ -1,7 +1,8 @@
 """Finds the directories whose files together configure one Patroni.
 
 Given a directory, Patroni merges its ``*.yml`` and ``*.yaml`` files in the order of their names (config.py,
-_load_config_path). When the files leave it open, they stay apart, because most directories have one for each node.
+_load_config_path). In doubtful cases, the files are kept separate, because most directories have one file for
+each node.
 """
 
 from __future__ import annotations
@@ -31,7 +32,11 @@ _PATRONI_KEYS: Final = frozenset(
 
 
 def find_fragmented(listed: Sequence[ListedFile], found: Mapping[str, FoundFile]) -> list[FoundFile]:
-    """Return the first file of each such directory, with the others as its fragments. found: by path."""
+    """Return the first file of each directory that Patroni merges, with the other files as its ``fragments``.
+
+    Args:
+        found: The recognised files, by path.
+    """
     by_directory: dict[tuple[str, ...], list[ListedFile]] = defaultdict(list)
     for file in listed:
         if file.name.endswith((".yml", ".yaml")):
@@ -65,7 +70,11 @@ def _are_named_as_parts(files: Sequence[ListedFile]) -> bool:
 
 
 def _are_fragments(files: Sequence[FoundFile]) -> bool:
-    """Return whether files describe one node. Without telling names, only a scope apart from a name shows that."""
+    """Return whether some files together describe one node.
+
+    Unless the files are named like fragments, the evidence required is that ``scope`` and ``name`` are in
+    different files.
+    """
     if any(file.is_template for file in files):
         return False
     keys = [top_keys(file.code) for file in files]

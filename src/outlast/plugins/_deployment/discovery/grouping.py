@@ -1,8 +1,8 @@
 """Decides which members form one cluster.
 
-Members with the same key are joined first, the closest files before the others. A node that is then alone joins its
-peers if its key looks like a mistake. When the files leave it open, members stay apart: comparing the files of two
-clusters gives false errors.
+Members with the same ``ClusterKey`` are joined first, starting with the closest files. A node that is left
+alone then joins a group if its different key looks like a mistake. In doubtful cases, members are kept
+separate, because comparing the files of two clusters gives false errors.
 """
 
 from __future__ import annotations
@@ -22,7 +22,11 @@ _TYPO_CHARACTERS_MAX: Final = 2
 
 
 def group_members(members: Sequence[ClusterMember], backends: Collection[frozenset[str]]) -> list[Group]:
-    """Return the members of each cluster. backends: the hosts of each backend of every proxy."""
+    """Return the members of each cluster.
+
+    Args:
+        backends: The set of hosts of each proxy backend.
+    """
     alike: dict[tuple[str, ClusterKey], Group] = defaultdict(list)
     for member in members:
         alike[member.file.kind, member.key].append(member)
@@ -32,7 +36,7 @@ def group_members(members: Sequence[ClusterMember], backends: Collection[frozens
         is_copy = any(group[0].key == lone[0].key and _share_store(group, lone) for group in others)
         fitting = (group for group in others if _has_wrong_key(lone[0], group, backends, is_copy=is_copy))
         peers = next(fitting, None)
-        if len(lone) == 1 and peers is not None:  # another may have joined it meanwhile
+        if len(lone) == 1 and peers is not None:  # Another node may have joined this group in the meantime.
             peers.append(lone[0])
             groups.remove(lone)
     return groups
@@ -99,7 +103,10 @@ def _belong_together(larger: Group, smaller: Group, backends: Collection[frozens
 
 
 def _fit_in_project(larger: Group, smaller: Group) -> bool:
-    """The nodes of a Compose project or a directory of hosts are one cluster, unless the files say otherwise."""
+    """Return whether two groups in the same Compose project or directory of hosts are one cluster.
+
+    They are assumed to be, unless their DCS hosts, ports or node identities conflict.
+    """
     if larger[0].file.kind != "repmgr":
         return len(smaller) == 1 or not _have_other_stores(larger, smaller)
     if any(own.hosts & other.hosts and own.port != other.port for own, other in product(larger, smaller)):
@@ -108,7 +115,11 @@ def _fit_in_project(larger: Group, smaller: Group) -> bool:
 
 
 def _are_one_pgpool(first: Group, second: Group) -> bool:
-    """Each instance of Pgpool-II has a copy of the file, so only their paths tell two clusters' files apart."""
+    """Return whether two groups of Pgpool-II files belong to one cluster.
+
+    Each instance has a copy of the same file, so the paths decide, provided that the files share a backend
+    host.
+    """
     left, right = first[0], second[0]
     depth = shared_depth(left.directory, right.directory)
     ways = (*left.directory[depth:], *right.directory[depth:])
@@ -117,13 +128,18 @@ def _are_one_pgpool(first: Group, second: Group) -> bool:
 
 
 def _is_another_node(member: ClusterMember, peers: Group, *, is_linked: bool) -> bool:
-    """Return whether a lone node belongs to a group. is_linked: whether they have the same DCS or proxy."""
+    """Return whether a lone node belongs to the group ``peers``.
+
+    Args:
+        is_linked: Whether the node and the group share a DCS or a proxy backend.
+    """
     clashes, is_beside = _clashes(peers, [member]), _share_directory(peers, [member])
     is_sibling = is_among(peers, member)
     is_in_series = is_sibling and any(member.series == peer.series for peer in peers)
     is_next = is_in_series and (is_beside or len(peers) > 1)
     if any(own.name == other.name and own.endpoint == other.endpoint for own, other in clashes):
-        return is_next  # a copy that was never edited, rather than another variant of the same node
+        # The next file of a numbered series is an unedited copy, not an alternative file for the same node.
+        return is_next
     if not is_linked and _have_other_stores(peers, [member]):
         return is_in_series and not clashes
     if clashes:
@@ -132,7 +148,11 @@ def _is_another_node(member: ClusterMember, peers: Group, *, is_linked: bool) ->
 
 
 def _are_apart(first: Group, second: Group) -> bool:
-    """Return whether two groups are variants, differ in environment or project, or only one is a standby cluster."""
+    """Return whether two groups cannot be one cluster.
+
+    That is so if they are alternative setups, if their environments or projects differ, or if only one of
+    them is a standby cluster and they share no DCS.
+    """
     if any(_are_variants(*pair) for pair in product(first, second)):
         return True
     environments = [
@@ -151,7 +171,11 @@ def _are_apart(first: Group, second: Group) -> bool:
 
 
 def _are_variants(left: ClusterMember, right: ClusterMember) -> bool:
-    """One difference is a mistake, and so are several between files such as ``db1.yml`` and ``db2.yml``."""
+    """Return whether two files are alternative setups, rather than two nodes of one cluster.
+
+    The signs are a different DCS section, version or scope, and an identical node identity. One sign alone is
+    treated as a mistake. So are several signs in files of one series, such as ``db1.yml`` and ``db2.yml``.
+    """
     if left.series == right.series and left.name != right.name:
         return False
     stated = [
@@ -167,10 +191,11 @@ def _are_variants(left: ClusterMember, right: ClusterMember) -> bool:
 def _has_wrong_key(
     member: ClusterMember, peers: Group, backends: Collection[frozenset[str]], *, is_copy: bool
 ) -> bool:
-    """Return whether a lone node is meant for a cluster whose scope or namespace it lacks.
+    """Return whether a lone node is meant for the cluster ``peers``, despite a different scope or namespace.
 
     Args:
-        is_copy: Whether it has the key and the DCS of a third cluster, as a copy of that cluster's file does.
+        is_copy: Whether the node has the key and the DCS of a third cluster, which suggests that its file was
+            copied from that cluster.
     """
     key, lone = peers[0].key, [member]
     if member.file.kind != "patroni" or peers[0].file.kind != "patroni" or member.key == key:
@@ -197,7 +222,7 @@ def _has_wrong_key(
 
 
 def _is_typo(scope: str, right: str) -> bool:
-    """Scopes that differ only in a number are taken to be meant."""
+    """Return whether ``scope`` looks like a typo for ``right``. A different number counts as intentional."""
     if (
         scope != right
         and without_numbers([scope]) == without_numbers([right])
@@ -224,7 +249,7 @@ def _differ_as_standbys(first: Group, second: Group) -> bool:
 
 
 def is_among(group: Group, member: ClusterMember) -> bool:
-    """Return whether a member's file lies where another node of a group would have its own."""
+    """Return whether a member's file is in the group's directory, or in a sibling of its per-node directories."""
     return _share_directory(group, [member]) or _are_siblings(group, member)
 
 
@@ -233,10 +258,11 @@ def _share_directory(first: Group, second: Group) -> bool:
 
 
 def _are_siblings(group: Group, member: ClusterMember) -> bool:
-    """Return whether each node has a directory of its own, and the member's is another of those."""
+    """Return whether each node of the group has its own directory, and the member's directory is a sibling."""
     if len({peer.directory for peer in group}) < len(group):
         return False
-    if not any(peer.file.listed.root for peer in (*group, member)):  # the user named them together
+    # The user named all these files explicitly.
+    if not any(peer.file.listed.root for peer in (*group, member)):
         return True
     depth = min(shared_depth(group[0].directory, peer.directory) for peer in group)
     if len(group) > 1 and shared_depth(group[0].directory, member.directory) < depth:
@@ -253,7 +279,7 @@ def _hosts(group: Group) -> frozenset[str]:
 
 
 def _stores(group: Group) -> frozenset[str]:
-    """A node that names only its own host does not say where the rest of its DCS is."""
+    """Return a group's DCS hosts. A node that names only its own host is skipped, as that identifies no DCS."""
     return frozenset().union(*(member.stores for member in group if member.stores - member.hosts))
 
 

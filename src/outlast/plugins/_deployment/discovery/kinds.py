@@ -1,4 +1,7 @@
-"""Recognises the format of a file by its content. The file need not parse, because a mistake must be reviewed."""
+"""Recognises the format of a file by its content.
+
+The file does not have to parse, because files with syntax errors must be reviewed too.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from outlast.config.formats.templates import placeholder_in
 from outlast.plugins._deployment.discovery.file_names import kind_by_name
 
 MANAGER_KINDS: Final = ("patroni", "repmgr", "pgpool")
-"""In the order in which they take charge of a failover."""
+"""The cluster managers. If a cluster has several, the first in this order is in charge of failover."""
 STORE_KINDS: Final = ("etcd", "consul", "zookeeper")
 PATRONI_FRAGMENT: Final = "patroni fragment"
 """The kind of each file after the first in a directory that Patroni merges."""
@@ -26,7 +29,7 @@ _KEYWORDS: Final = {
     True: _YAML_KEYWORDS.encode().split(),
     False: f"{_YAML_KEYWORDS} {_OTHER_KEYWORDS}".encode().split(),
 }
-"""By whether a file is named as YAML or JSON."""
+"""The keywords to look for, keyed by whether the file's name has a YAML or JSON suffix."""
 
 _PATRONI_SECTIONS: Final = frozenset({"bootstrap", "postgresql", "restapi"})
 _PATRONI_STORES: Final = frozenset(
@@ -85,7 +88,7 @@ _BY_NAME: Final = {
     "postgresql": r"[\w.]+[ \t]*[=']",
     "pg_hba": r"(local|host\w*|include\w*)\s",
 }
-"""The line that suffices in a file with the format's usual name."""
+"""For each format, the one line that is enough to recognise a file that has the format's usual name."""
 _HBA_RULE: Final = re.compile(
     r"(local|host(ssl|nossl|gssenc|nogssenc)?)([ \t]+\S+){2,4}[ \t]+(trust|reject|md5|password|scram-sha-256|peer"
     r"|ident|cert|gss|ldap|pam|radius)\b"
@@ -93,16 +96,19 @@ _HBA_RULE: Final = re.compile(
 
 
 def has_keyword(name: str, head: bytes) -> bool:
-    """Return whether the start of a file has a word of some format. This is much quicker than ``kind_of``."""
+    """Return whether the start of a file contains a keyword of any format. This is much faster than ``kind_of``."""
     if b"apiVersion:" in head and b"PATRONI_" not in head:
         return False
     return any(map(head.__contains__, _KEYWORDS[name.endswith((".yml", ".yaml", ".json"))]))
 
 
 def kind_of(path: str, code: str) -> str:
-    """Return the format of a file, or "" for any other file. code: its text without comments.
+    """Return the format of a file, or "" for any other file.
 
     ``variables`` is a file of ``PATRONI_*`` variables, and ``patronictl`` is the output of ``show-config``.
+
+    Args:
+        code: The file's text without comments.
     """
     name = path.rpartition("/")[2].lower()
     keys = top_keys(code)
@@ -150,7 +156,7 @@ def _kind_by_keys(name: str, keys: set[str], code: str) -> str:
         return "compose"
     if any(
         re.fullmatch(_CONSUL_OPTION, key) for key in keys
-    ):  # before Patroni: it has bootstrap and data_dir too
+    ):  # Consul is tested before Patroni, because both have the keys bootstrap and data_dir.
         return "consul"
     if _is_patronis(name, keys, code):
         return "patroni"

@@ -1,4 +1,4 @@
-"""A cluster among loose files, and which directories count as its own."""
+"""A cluster found among loose files, with the heuristics for which directories belong to it."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from outlast.plugins._deployment.formats.settings import FileSetting
 
 @dataclass(eq=False)
 class LooseCluster:
-    """The files of one cluster. Files that belong to no cluster are one too, without members.
+    """The files of one cluster. An instance without members holds the files that belong to no cluster.
 
     Attributes:
-        files: Its programs' files, those that they name, and the scripts that set it up.
-        unreadable: Its files that cannot be read.
-        left_out: The templates and empty files that stand in for one of its files.
-        variables: The names of the ``PATRONI_*`` variables that a file near it mentions.
-        scripted_variables: Those of them that a script or a unit mentions, and so may change.
-        other_services: The containers of its Compose project that are other clusters' nodes.
-        mounted: The real paths that its Compose project gives to its containers.
+        files: The configuration files, the files that they refer to, and the cluster's setup scripts.
+        unreadable: The cluster's files that cannot be read.
+        left_out: The templates and empty files that were found in place of a configuration file.
+        variables: The names of the ``PATRONI_*`` variables that nearby files mention.
+        scripted_variables: The subset of ``variables`` that a script or a unit mentions, and so may change.
+        other_services: The containers of the same Compose project that are nodes of other clusters.
+        mounted: The real paths that the Compose project mounts or copies into the cluster's containers.
     """
 
     members: Group
@@ -39,9 +39,9 @@ class LooseCluster:
     mounted: set[str] = field(default_factory=set)
 
     def add(self, file: FoundFile) -> None:
-        """Add a file and its fragments, unless the cluster has it already by this or another path.
+        """Add a file and its fragments, unless the cluster already has the file under any path.
 
-        Each node keeps its own link to a fragment that all share.
+        Links to a shared fragment are not deduplicated, because each node needs its own link.
         """
         files = self.unreadable if file.problem else self.files
         is_part = bool(file.fragments) or file.kind == PATRONI_FRAGMENT
@@ -80,7 +80,7 @@ class LooseCluster:
         return [file.path for file in self.left_out if file.listed.name == "haproxy.cfg"]
 
     def has(self, kind: str) -> bool:
-        """Return whether it has a file of a format."""
+        """Return whether the cluster has a file of the format ``kind``."""
         return any(file.kind == kind for file in self.files)
 
     @cached_property
@@ -93,7 +93,7 @@ class LooseCluster:
         return words_in([*own, *(host for member in self.members for host in member.hosts)])
 
     def excludes(self, file: ListedFile) -> bool:
-        """Return whether a file's path names another environment."""
+        """Return whether a file's path names an environment, such as ``staging``, other than the cluster's."""
         named = environments_in(file.parts)
         return bool(named and self._environments) and not named & self._environments
 
@@ -107,7 +107,7 @@ class LooseCluster:
 
     def is_near(self, file: ListedFile) -> bool:
         """Return whether a file lies where this cluster would keep it, such as in ``haproxy/`` beside ``patroni/``."""
-        if not file.root:  # the user named it
+        if not file.root:  # The user named this file explicitly.
             return True
         if not environments_in(file.parts) <= self._environments | environments_in(self._words):
             return False

@@ -1,4 +1,4 @@
-"""What a manager's file says about the cluster that it belongs to."""
+"""Extracts from a cluster manager's file the details that identify the node and its cluster."""
 
 from __future__ import annotations
 
@@ -38,20 +38,20 @@ class ClusterKey(NamedTuple):
 
 @dataclass(eq=False, kw_only=True)
 class ClusterMember:
-    """A node of Patroni or repmgr, or a Pgpool-II.
+    """A Patroni node, a repmgr node or a Pgpool-II instance.
 
     Attributes:
-        name: What must be unique in its cluster, or "".
-        endpoint: How it advertises its server, as it is written.
-        hosts: The names and addresses of its host, or those of Pgpool-II's backends.
-        stores: The hosts of its DCS.
-        store_kind: The program of its DCS, or "".
-        store_section: The section of its file that names its DCS, or "".
-        version: The major version of PostgreSQL that its directories name, or "".
-        is_standby: Whether it creates a standby cluster, or None if it creates no cluster.
-        project: The Compose file or the directory of hosts that starts it, or "".
-        service: Its name in that project.
-        variables: Those of its container whose values the project states.
+        name: The name or node ID, which must be unique in the cluster, or "".
+        endpoint: The advertised address of the member's PostgreSQL server.
+        hosts: The names and addresses of the member's host. For Pgpool-II, those of its backends.
+        stores: The hosts of the DCS.
+        store_kind: The DCS program, such as ``etcd``, or "".
+        store_section: The section of the file that configures the DCS, or "".
+        version: The major version of PostgreSQL that occurs in ``bin_dir`` or ``data_dir``, or "".
+        is_standby: Whether the member bootstraps a standby cluster, or None if it has no ``bootstrap.dcs``.
+        project: The Compose file or the directory of hosts that starts the member, or "".
+        service: The member's name in that project.
+        variables: The container's environment variables whose values the project sets.
     """
 
     file: FoundFile
@@ -72,12 +72,12 @@ class ClusterMember:
 
     @property
     def directory(self) -> tuple[str, ...]:
-        """The parts of its file's directory."""
+        """The path components of the directory that holds the member's file."""
         return self.file.listed.parts[:-1]
 
     @cached_property
     def series(self) -> str:
-        """Its file's path without what tells it from its peers."""
+        """The file's path with numbers and the node's names masked, so that files of one series compare equal."""
         return without_numbers(self.file.listed.parts, [self.name, *self.hosts])
 
 
@@ -103,7 +103,7 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
     host, port = host_and_port(f"{login.get('host', '')}:{login.get('port', 5432)}", 5432)
     return ClusterMember(
         file=file,
-        name=settings.get("node_id") or settings.get("node", ""),  # the second is its name before repmgr 4
+        name=settings.get("node_id") or settings.get("node", ""),  # Before repmgr 4, node_id was called node.
         endpoint=f"{host}:{port}",
         hosts=remote_hosts([host]),
         port=port,
@@ -111,7 +111,10 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
 
 
 def broken_member(file: FoundFile) -> ClusterMember:
-    """Return what can be made out in a patroni.yml that does not parse. The review must report it with its peers."""
+    """Return a member from the keys that can be salvaged from a patroni.yml that does not parse.
+
+    The review must report the broken file as part of its cluster.
+    """
     code = "\n".join(part.code for part in (file, *file.fragments))
     stated = dict(re.findall(r"""(?m)^(scope|namespace|name):[ \t]*["']?([^\s"']+)""", code))
     return patroni_member(file, {"name": file.path} | stated)

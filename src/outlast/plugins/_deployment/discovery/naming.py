@@ -1,4 +1,4 @@
-"""Gives each cluster a name that is unique, and that changes only if another cluster takes the same one."""
+"""Gives each cluster a unique name, which changes only if another cluster would get the same name."""
 
 from __future__ import annotations
 
@@ -17,8 +17,9 @@ _TYPEABLE: Final = re.compile(r"\w[\w.-]{0,62}", re.ASCII)
 def cluster_names(clusters: Sequence[tuple[Sequence[ClusterMember], Path]]) -> list[str]:
     """Return the name of each cluster, given its members and its absolute directory.
 
-    That is its scope, or without one its directory's name. Where several have the same, more of the directory comes
-    first, as in ``prod/shop``. Those that share a directory too get a part of their first file's name.
+    The name is the Patroni scope, or the directory's name if there is no scope. Equal names are prefixed with
+    parent directories, as in ``prod/shop``. If the clusters also share a directory, the stem of each
+    cluster's first file is appended.
     """
     bases = [_base_name(members, directory) for members, directory in clusters]
     names = []

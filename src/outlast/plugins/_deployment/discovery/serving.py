@@ -39,7 +39,11 @@ def fronts_postgres(file: FoundFile) -> bool:
 
 
 def may_front_postgres(file: FoundFile) -> bool:
-    """Return the same, but allow for a mistake that leaves only a check's path to show it."""
+    """Return whether an haproxy.cfg has a backend that may be PostgreSQL's.
+
+    Unlike ``fronts_postgres``, this accepts a misconfigured backend that only its health check's path
+    identifies.
+    """
     return fronts_postgres(file) or any(section.may_lead_to_patroni for section in _backends(file.source))
 
 
@@ -54,7 +58,11 @@ def backend_hosts(files: Iterable[FoundFile]) -> set[frozenset[str]]:
 
 
 def served_by(file: FoundFile, groups: Sequence[Group], own_hosts: Collection[str] = ()) -> list[Group]:
-    """Return the groups that a file names. own_hosts: the names of the file's host, if they are known."""
+    """Return the groups whose hosts a file mentions.
+
+    Args:
+        own_hosts: The names of the host that the file is on, if they are known.
+    """
     if file.kind == "haproxy":
         return _served_by_haproxy(_backends(file.source), groups)
     words = file.words | (set(own_hosts) if file.words & {"127.0.0.1", "localhost"} else set())
@@ -69,14 +77,14 @@ def _store_hosts(group: Group, kind: str) -> set[str]:
 
 
 def _is_outdone(group: Group, groups: Sequence[Group], words: Collection[str]) -> bool:
-    """Return whether a file names the port of another cluster on the same hosts, but not this one's."""
+    """Return whether a file mentions the port of another cluster on the same hosts, but not this group's port."""
     hosts = {host for member in group for host in member.hosts if host in words}
     rivals = (member for other in groups for member in other if member.hosts & hosts)
     return not names_port(group, words) and any(str(member.port) in words for member in rivals)
 
 
 def names_port(group: Group, words: Collection[str]) -> bool:
-    """Return whether some words have the port of a cluster's servers."""
+    """Return whether ``words`` contains the port of one of the group's servers."""
     return any(str(member.port) in words for member in group)
 
 
@@ -95,7 +103,7 @@ def _served_by_haproxy(backends: Sequence[Section], groups: Sequence[Group]) -> 
 
 
 def _nodes_of(group: Group, addresses: AddressBook) -> list[NodeEndpoint]:
-    """A member that names no host of its own is reached on the proxy's."""
+    """Return a group's node endpoints. A member without a host is assumed to run on the proxy's host."""
     return [
         NodeEndpoint("", addresses.machine(host), member.port, member.api_port)
         for member in group

@@ -1,4 +1,7 @@
-"""Lists the files that some arguments stand for, and finds the directories of hosts among them."""
+"""Lists the files under the path arguments, and finds the directories of hosts among them.
+
+A directory of hosts has a ``hosts`` file and one subdirectory for each host.
+"""
 
 # Paths are strings here, because pathlib is several times slower on a large repository.
 # ruff: noqa: PTH100, PTH112, PTH113, PTH118, PTH120, PTH123
@@ -32,9 +35,9 @@ class ListedFile:
     """A file that has not been opened yet.
 
     Attributes:
-        path: As the user would write it.
-        parts: Its path below the directory that holds all arguments.
-        root: The argument in which it was found, or "" if the user named the file itself.
+        path: The path as the user would write it.
+        parts: The path's components, relative to the common parent directory of all arguments.
+        root: The argument under which the file was found, or "" if the user named the file itself.
         is_regular: False for a link, a special file, or a directory that cannot be listed.
     """
 
@@ -45,23 +48,23 @@ class ListedFile:
 
     @property
     def name(self) -> str:
-        """Its name without its directory."""
+        """The file's name without the directory."""
         return self.parts[-1]
 
     @cached_property
     def absolute_path(self) -> str:
-        """Its absolute path, with links not resolved."""
+        """The file's absolute path, with links not resolved."""
         return os.path.abspath(self.path)
 
 
 @dataclass(slots=True)
 class FileListing:
-    """What is in some arguments.
+    """The files that were found under the path arguments.
 
     Attributes:
-        top: The absolute path of the directory that holds them all.
-        loose: The files that are in no directory of hosts.
-        on_hosts: The other files.
+        top: The absolute path of the arguments' common parent directory.
+        loose: The files outside any directory of hosts.
+        on_hosts: The files inside a directory of hosts.
     """
 
     top: str
@@ -86,7 +89,7 @@ def list_files(arguments: Sequence[str]) -> FileListing:
             _walk(listing, path, parts)
         else:
             listing.loose.append(ListedFile(path, parts, "", os.path.isfile(path)))
-    # Arguments may overlap.
+    # Deduplicate, because the arguments may overlap.
     listing.loose = sorted({file.parts: file for file in listing.loose}.values(), key=lambda file: file.parts)
     listing.host_directories = list(
         {os.path.abspath(path): path for path in listing.host_directories}.values()
@@ -127,7 +130,8 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
             if not entry.is_dir(follow_symlinks=False):
                 files = listing.on_hosts if is_on_host or holds_hosts else listing.loose
                 files.append(ListedFile(path, (*parts, name), root, entry.is_file(follow_symlinks=False)))
-            elif "PG_VERSION" not in entries:  # a data directory has its configuration at the top
+            # Do not descend into a data directory: its configuration files are at the top.
+            elif "PG_VERSION" not in entries:
                 is_host = holds_hosts and (name in _hosts_words(directory) or os.path.isdir(f"{path}/etc"))
                 waiting.append((path, (*parts, name), is_on_host or is_host))
 
@@ -142,7 +146,10 @@ def has_hosts(path: str) -> bool:
 
 
 def _holds_hosts(directory: str, *, is_named: bool) -> bool:
-    """A directory that the user did not name counts only if its ``hosts`` file lists one of its hosts."""
+    """Return whether a directory is a directory of hosts.
+
+    Unless the user named the directory, its ``hosts`` file must also list one of the subdirectories.
+    """
     if not has_hosts(directory):
         return False
     return is_named or any(
@@ -158,5 +165,5 @@ def _hosts_text(directory: str) -> str:
     try:
         with open(os.path.join(directory, "hosts"), errors="replace") as file:
             return file.read(_HOSTS_BYTES_MAX)
-    except OSError:  # reading the directory reports that
+    except OSError:  # The error is reported later, when the directory is loaded.
         return ""

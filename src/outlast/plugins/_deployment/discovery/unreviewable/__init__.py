@@ -1,6 +1,6 @@
-"""Says what a repository holds that cannot be reviewed, such as templates, and which command works instead.
+"""Describes the parts of a repository that cannot be reviewed, and suggests a command to run instead.
 
-Nothing is rendered, and nothing of the user's is run.
+Templates are not rendered, and none of the user's code is run.
 """
 
 from __future__ import annotations
@@ -17,19 +17,22 @@ from outlast.plugins._deployment.discovery.unreviewable.result import Unreviewab
 
 
 def describe(paths: Sequence[Path]) -> list[Unreviewable]:
-    """Return what some files without a cluster to review amount to, the most useful first. It is never empty."""
+    """Describe files among which no cluster can be reviewed, the most useful result first.
+
+    The list is never empty.
+    """
     repository = read_repository(paths)
     return _deployments_in(repository) or [last_resort(repository)]
 
 
 def describe_deployments(paths: Sequence[Path]) -> list[Unreviewable]:
-    """Return the same, but only what deploys a PostgreSQL cluster."""
+    """Like ``describe``, but return only the results that deploy a PostgreSQL cluster. The list may be empty."""
     return _deployments_in(read_repository(paths))
 
 
 def _deployments_in(repository: RepositoryFiles) -> list[Unreviewable]:
     found = [*find_ansible(repository), *find_kubernetes(repository), *find_compose(repository)]
-    # Beside any of these, templates and scripts are a part of it.
+    # If Ansible, Kubernetes or Compose was found, templates and scripts are assumed to belong to that tool.
     found = found or find_provisioning(repository)
     by_command: dict[str, Unreviewable] = {}
     for item in sorted(found, key=lambda item: not item.holds_settings):

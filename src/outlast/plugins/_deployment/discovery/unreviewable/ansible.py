@@ -28,7 +28,7 @@ _KNOWN_ROLES: Final = {
     "autobase": r"^[ \t]*\[?(postgres_cluster|etcd_cluster)\b|^(patroni_cluster_name|patroni_ttl|dcs_type):",
 }
 _OWN_VARIABLES: Final = ("with_haproxy_load_balancing", "pg_cluster:")
-"""What shows that the templates in a repository are Autobase's or Pigsty's, whose effect the importers know."""
+"""Variables that identify a repository's templates as Autobase's or Pigsty's, which the importers can model."""
 _CLUSTER_GROUP: Final = re.compile(
     r"postgres|patroni|repmgr|database|etcd|consul|zookeeper|proxy|balancer|bouncer|keepalived"
     r"|(?<![a-z])(pg\w*|psql|db|dbs|dbservers?|dcs|lb|master|primary|replicas?|standbys?|slaves?|witness)(?![a-z])"
@@ -41,7 +41,7 @@ _USER_NAME: Final = re.compile(r"\w[\w.-]*", re.ASCII)
 
 
 def find_ansible(repository: RepositoryFiles) -> list[Unreviewable]:
-    """Return what Ansible deploys, once for each inventory that has a next step of its own."""
+    """Describe what Ansible deploys, with one result for each inventory that has its own next step."""
     own = repository.of("playbook", "tasks", "inventory", "variables")
     if not own:
         return []
@@ -92,7 +92,7 @@ def _translatable(repository: RepositoryFiles, *, has_templates: bool) -> Iterat
 
 
 def _variables_alone(repository: RepositoryFiles) -> list[Unreviewable]:
-    """Describe inventories and variables whose role is elsewhere."""
+    """Describe inventories and variable files whose Ansible role is not in the repository."""
     files = repository.of("inventory", "variables")
     manager = manager_of(files)
     named = [file for file in files if file.mentions or file.has(r"^postgresql_\w+:")]
@@ -121,7 +121,7 @@ def _collect_steps(repository: RepositoryFiles, when: str) -> list[tuple[Reposit
 
 
 def _ssh_destinations(file: RepositoryFile) -> list[str]:
-    """Return the cluster's hosts as ``outlast collect`` takes them, or [] if the inventory does not tell."""
+    """Return the cluster's hosts as arguments for ``outlast collect``, or [] if they cannot be determined."""
     try:
         inventory = Inventory(Source(str(file.path), file.text))
         groups = _cluster_groups(list(inventory.groups))
@@ -146,7 +146,7 @@ def _cluster_groups(names: Sequence[str]) -> list[str]:
 
 
 def _destination(host: str, variables: Mapping[str, object]) -> str:
-    """Return "" for a host that SSH cannot reach by what the inventory says, such as a forwarded local port."""
+    """Return the SSH destination of an inventory host, or "" if it has none, as with a forwarded local port."""
 
     def setting(name: str) -> str:
         return str(variables.get(f"ansible_{name}") or variables.get(f"ansible_ssh_{name}") or "")

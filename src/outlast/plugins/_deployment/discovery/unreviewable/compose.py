@@ -54,7 +54,7 @@ def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
 
 
 def _without_labels(project: RepositoryFile) -> RepositoryFile:
-    """Return a project without the names of its volumes and networks, which do not show what it runs."""
+    """Return a Compose file without its volume and network names, which could falsely suggest a program."""
     text = re.sub(r"(?ms)^(volumes|networks):.*?(?=^\w|\Z)", "", project.text)
     text = re.sub(r"""(?m)^([ \t]*-[ \t]*["']?)\w[\w.-]*(?=:/[^/])""", r"\1volume", text)
     text = re.sub(r"(?m)^([ \t]+)networks:.*(\n\1[ \t-].*)*", "", text)
@@ -62,13 +62,13 @@ def _without_labels(project: RepositoryFile) -> RepositoryFile:
 
 
 def _review_step(project: RepositoryFile, manager: str, startup: Sequence[RepositoryFile]) -> NextStep | None:
-    """Return the step that reviews the file in a running container, or None if it is not known where that is."""
+    """Return the step that reviews the manager's file in a running container, or None if its path is unknown."""
     if (
         manager == PATRONI
         and project.has(r"\bPATRONI_(NAME|SCOPE)\b")
         and not any(file.configures for file in startup)
     ):
-        return None  # the variables are the configuration
+        return None  # Patroni is configured by variables, so there is no file to review.
     name, definition = _service_of(project, manager)
     texts = [definition, *(file.text for file in startup)]
     if not name or not (command := print_command(manager, definition, texts)):
@@ -96,7 +96,10 @@ def _service_of(project: RepositoryFile, manager: str) -> tuple[str, str]:
 
 
 def _attach_step(project: RepositoryFile) -> NextStep:
-    """Source: Docker's manual, "Specify a project name"."""
+    """Return the step that attaches the running project.
+
+    The project's name is derived as in Docker's manual, "Specify a project name".
+    """
     stated = _content(project).get("name")
     name = stated if isinstance(stated, str) and "$" not in stated else project.path.resolve().parent.name
     name = re.sub(r"[^a-z0-9_-]", "", name.lower()).lstrip("_-") or "PROJECT"

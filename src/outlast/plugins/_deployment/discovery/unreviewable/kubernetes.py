@@ -65,7 +65,8 @@ def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewab
     if operator := next(filter(None, map(_operator_of, files)), None):
         command = f"helm template {argument(directory)} | {REVIEW_INPUT}"
         if chart.has(r"^dependencies:") and not (directory / "charts").is_dir():
-            # helm template --dependency-update would print its progress into the manifest.
+            # Build the dependencies separately: helm template --dependency-update would print its progress
+            # into the manifest.
             command = f"helm dependency build {argument(directory)} && {command}"
         rendering = NextStep("to review its output", command)
         return Unreviewable("helm", chart.path, f"a Helm chart for {operator.OPERATOR}", rendering)
@@ -115,7 +116,7 @@ def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterat
         if not kind or not manager or re.search(r"image:.*(etcd|haproxy|consul|operator)", document):
             continue
         name, namespace = _metadata(document, "name"), _metadata(document, "namespace")
-        if manager == PATRONI:  # its pods get most settings from variables, and keep others in the DCS
+        if manager == PATRONI:  # Patroni's pods get most settings from variables, and keep others in the DCS.
             scope = _LABEL.search(document) or _SCOPE.search(document)
             step = _attach_step(namespace or "default", scope[1] if scope else name)
         else:
@@ -157,7 +158,7 @@ def _operator_of(file: RepositoryFile) -> type[OperatedCluster] | None:
 
 
 def _metadata(document: str, key: str) -> str:
-    """Return a resource's name or namespace, or "" if it has none or that is a template."""
+    """Return a resource's name or namespace, or "" if the value is missing or is a template expression."""
     block = re.search(r"^metadata:.*\n(?P<indent>[ \t]+).*(?:\n[ \t#].*)*", document, re.MULTILINE)
     match = block and re.search(rf"^{block['indent']}{key}:{_NAME}", block[0], re.MULTILINE)
     return match[1] if match else ""

@@ -33,7 +33,7 @@ _TOOLS: Final = {
     "terraform": ("a Terraform configuration", "after terraform apply"),
     "nix": ("a Nix configuration", "after it has been deployed"),
 }
-"""What the files of each role amount to, and when the real files exist."""
+"""For each tool, a description of its files, and a phrase for when the real configuration files exist."""
 _SYNTAXES: Final = {
     "<%": "an ERB",
     "{%": "a Jinja",
@@ -74,7 +74,11 @@ def _for_manager(repository: RepositoryFiles) -> list[Unreviewable]:
 
 
 def _tool(repository: RepositoryFiles, manager: str, first: RepositoryFile) -> tuple[str, str, NextStep]:
-    """Return the kind, the summary and the next step. first: the file that writes the settings, if any does."""
+    """Return the kind of provisioning tool, the summary and the next step.
+
+    Args:
+        first: The file that writes the manager's settings, or else the first file that mentions the manager.
+    """
     for role, (name, when) in _TOOLS.items():
         if repository.of(role):
             return role, f"{name} that deploys {manager}", collect_step(when)
@@ -99,7 +103,7 @@ def _tool(repository: RepositoryFiles, manager: str, first: RepositoryFile) -> t
 
 
 def last_resort(repository: RepositoryFiles) -> Unreviewable:
-    """Describe files among which nothing deploys a cluster manager."""
+    """Return a fallback description for files that deploy no cluster manager."""
     step = collect_step("from a running cluster")
     for what, pattern in _OTHER_SETTINGS.items():
         if file := next((file for file in repository.of("") if file.has(pattern)), None):

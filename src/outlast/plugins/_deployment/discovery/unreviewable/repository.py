@@ -19,7 +19,7 @@ PGPOOL: Final = "Pgpool-II"
 
 _FILES_MAX: Final = 3000
 _BYTES_MAX: Final = 256 << 10
-"""Of each file. The rest is not read."""
+"""The number of bytes that are read from each file. The rest of the file is ignored."""
 _TOTAL_BYTES_MAX: Final = 16 << 20
 
 _MENTIONS: Final = {PATRONI: ("patroni", "spilo"), REPMGR: ("repmgr",), PGPOOL: ("pgpool",)}
@@ -28,11 +28,11 @@ _SETTINGS: Final = {
     REPMGR: (r"\bnode_id[ \t]*=", r"\bconninfo[ \t]*="),
     PGPOOL: (r"\bbackend_hostname[^\n=]{0,60}=|\bbackend_clustering_mode\b|\bsr_check_period\b",),
 }
-"""What the text of each manager's configuration contains."""
+"""For each manager, the patterns that must all match a text that configures the manager."""
 _SETTING_WORDS: Final = ("restapi:", "bootstrap:", "conninfo", "backend_", "sr_check_period")
-"""One of these is in each such text. Looking for them is much quicker."""
+"""A fast prefilter for ``_SETTINGS``: a manager's configuration contains at least one of these words."""
 _CLOUDNATIVE: Final = r"cnpg\.io|cloudnative-pg|k8s\.enterprisedb\.io"
-"""Its resource has the sections bootstrap and postgresql, as Patroni's file does."""
+"""Identifies CloudNativePG, whose resource resembles Patroni's file: both have bootstrap and postgresql keys."""
 
 _YAML: Final = (".yml", ".yaml")
 _TEMPLATES: Final = (
@@ -65,7 +65,7 @@ _INI_GROUP: Final = re.compile(
     r"^\[[\w.-]+(:children)?\].*\n(?:[ \t]*(?:[#;].*)?\n){0,60}[\w.:\[\]-]+([ \t]+(\w+=|#).*|[ \t]*)$",
     re.MULTILINE,
 )
-"""A section whose first entry is a host, and not a setting."""
+"""Matches a group in an Ansible INI inventory: a section whose first entry is a host, and not a setting."""
 _YAML_GROUP: Final = re.compile(r"^[ \t]+hosts:[ \t]*(#.*|\{.*)?$", re.MULTILINE)
 
 
@@ -82,13 +82,13 @@ class RepositoryFile:
 
     @cached_property
     def mentions(self) -> list[str]:
-        """The cluster managers that its name or text mentions."""
+        """The cluster managers that the file's name or text mentions."""
         lowered = f"{self.path.name}\n{self.text}".lower()
         return [manager for manager, words in _MENTIONS.items() if any(word in lowered for word in words)]
 
     @cached_property
     def configures(self) -> str:
-        """The cluster manager whose settings it contains, as a template or a here-document does, or ""."""
+        """The cluster manager whose settings the file contains, for example in a here-document, or ""."""
         if not any(word in self.text for word in _SETTING_WORDS):
             return ""
         managers = [manager for manager, patterns in _SETTINGS.items() if all(map(self.has, patterns))]
@@ -98,7 +98,7 @@ class RepositoryFile:
 
     @cached_property
     def role(self) -> str:
-        """What it is for, such as ``playbook``, ``manifest`` or ``script``, or "" if that is not known."""
+        """The file's purpose, such as ``playbook``, ``manifest`` or ``script``, or "" if that is not known."""
         name, suffix = self.path.name.lower(), self.path.suffix.lower()
         if name == "vagrantfile":
             return "vagrant"
@@ -169,7 +169,7 @@ def manager_of(files: Iterable[RepositoryFile]) -> str:
 
 
 def read_repository(paths: Sequence[Path]) -> RepositoryFiles:
-    """Read the files whose names may belong to a deployment. In a huge repository, those that promise most."""
+    """Read the files whose names suggest a deployment. In a huge repository, read only the likeliest files."""
     candidates = [path for path in paths if _is_candidate(path.name.lower())]
     if len(candidates) > _FILES_MAX:
         candidates.sort(key=lambda path: (not _is_promising(path), len(path.parts)))
@@ -192,7 +192,7 @@ def _is_promising(path: Path) -> bool:
 
 
 def _beginning_of(path: Path) -> str:
-    """Return "" for whatever is not a readable text file."""
+    """Return the start of a file's text, or "" if the path is not a readable text file."""
     try:
         if not stat.S_ISREG(path.stat().st_mode):
             return ""

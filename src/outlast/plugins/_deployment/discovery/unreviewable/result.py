@@ -8,10 +8,10 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class NextStep:
-    """A command for a shell.
+    """A shell command that Outlast suggests to the user.
 
     Attributes:
-        purpose: What it does and what it needs, worded to stand before ", run:".
+        purpose: What the command does and needs, worded so that ", run:" can follow.
     """
 
     purpose: str
@@ -23,13 +23,15 @@ class NextStep:
 
 @dataclass(frozen=True, slots=True)
 class Unreviewable:
-    """A way to deploy a cluster that does not keep the programs' own files.
+    """A cluster deployment that has no plain configuration files to review, such as a Helm chart.
 
     Attributes:
-        kind: The tool, such as ``ansible``, ``helm`` or ``compose``. It is ``nothing`` if no file concerns a cluster.
-        file: The file that stands for it, or None if there is none.
-        summary: What it is, as a noun phrase.
-        holds_settings: Whether it has settings of a cluster manager, as opposed to only mentioning one.
+        kind: The tool, such as ``ansible``, ``helm`` or ``compose``, or ``nothing`` if no file concerns a
+            cluster.
+        file: A representative file, or None.
+        summary: A description of the deployment, as a noun phrase.
+        holds_settings: Whether the files contain a cluster manager's settings, rather than only mention a
+            manager.
     """
 
     kind: str
@@ -40,5 +42,5 @@ class Unreviewable:
 
     @property
     def is_deployment(self) -> bool:
-        """Whether it deploys a cluster, and is not merely the closest thing that was found."""
+        """Whether this result deploys a cluster, rather than being a fallback description of other files."""
         return self.kind not in ("no-manager", "mention", "nothing")

@@ -15,7 +15,7 @@ from outlast.plugins._deployment.discovery.unreviewable.result import NextStep
 
 REVIEW_INPUT: Final = "outlast assess - --review-only"
 TRIALS_MAX: Final = 5
-"""How many files of one kind are described. Each may need a trial import."""
+"""The most files of one kind that are described. The limit exists because each may need a trial import."""
 
 _DEPLOY_TO_HOSTS: Final = (
     *("ansible", "autobase", "pigsty", "puppet", "salt", "chef"),
@@ -36,7 +36,7 @@ _PATHS_IN_IMAGES: Final = {
 
 
 def argument(path: Path) -> str:
-    """Return a path as a shell word that no program takes for an option, nor Outlast for a preset."""
+    """Return a shell-quoted path that cannot be mistaken for an option or for the name of an Outlast preset."""
     is_ambiguous = str(path).startswith("-") or (len(path.parts) == 1 and not path.suffix)
     return shlex.quote(f"./{path}" if is_ambiguous else str(path))
 
@@ -48,7 +48,7 @@ def unused_name(stem: str, suffix: str = "") -> str:
 
 
 def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
-    """Return the step that tests what a deployer itself builds, or None if there is none for its kind."""
+    """Return the step that tests the cluster as the user's own tool builds it, or None if ``kind`` has no such step."""
     if kind == "compose" and file:
         purpose = "to test a scratch copy with your own images and entrypoints"
         return NextStep(purpose, f"outlast assess --compose {argument(file)}")
@@ -63,7 +63,7 @@ def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
 
 def translation_step(*files: Path) -> NextStep | None:
     """Return the step that tests a translation of some files, or None if they cannot be translated."""
-    # Here, because the importers take long to load.
+    # Imported here, because the importers are slow to load.
     from outlast.plugins._deployment.discovery.unreviewable.translation import can_translate
 
     if not can_translate([str(file) for file in files]):
@@ -72,7 +72,11 @@ def translation_step(*files: Path) -> NextStep | None:
 
 
 def collect_step(when: str, hosts: Sequence[str] = ()) -> NextStep:
-    """Return the step that copies the files from running hosts. when: such as "after you run the playbook"."""
+    """Return the step that copies the files from running hosts.
+
+    Args:
+        when: A phrase for the message, such as "after you run the playbook".
+    """
     purpose = f"to copy the real files over SSH {when}"
     if not hosts:
         purpose += ", with your hosts in place of HOST"
@@ -95,7 +99,11 @@ def vagrant_step(vagrantfile: Path) -> NextStep:
 
 
 def attach_step(target: str, purpose: str) -> NextStep:
-    """Return the step that attaches a running cluster. target: the arguments of ``outlast attach``."""
+    """Return the step that attaches a running cluster.
+
+    Args:
+        target: The arguments for ``outlast attach``.
+    """
     name = unused_name("running", ".yaml").removesuffix(".yaml")
     return NextStep(purpose, f"outlast attach {target} --name {name} && outlast assess {name}")
 
@@ -111,7 +119,8 @@ def print_command(manager: str, image: str, texts: Iterable[str]) -> str:
             return f"cat {path}"
     path_pattern = rf"(?<![\w}})$./:-])(?:/[\w.-]+){{0,8}}/{_FILE_NAMES[manager]}(?![\w.])"
     listed = list(texts)
-    # A script may also name the file that it copies. The one that it starts the program with, or writes, is in use.
+    # A script may also mention a file that it only copies. Prefer the path that it passes to the program, and
+    # then a path that it writes.
     for prefix in (r"(?:-f|--config-file|\bpatroni)[ =\"',]+", r">[ \"']*", ""):
         for text in listed:
             if match := re.search(f"{prefix}(?P<path>{path_pattern})", text):

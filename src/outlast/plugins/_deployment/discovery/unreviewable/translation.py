@@ -12,7 +12,7 @@ from outlast.plugins.postgres.importers.importing import import_files
 
 
 class _WellEquippedMachine:
-    """Has every version and accepts every setting, so that the trial runs no program."""
+    """A stub machine that has every version and accepts every setting, so that a trial import runs no program."""
 
     def major(self, wanted: int | None) -> int | None:
         return wanted
