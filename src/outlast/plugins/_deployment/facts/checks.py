@@ -11,7 +11,7 @@ from outlast.plugins._deployment.facts.problem import FactProblem
 
 MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
 FREE_BYTES_MIN: Final = 64 << 20
-"""A promotion needs room for new WAL segments and a checkpoint."""
+"""The free disk space that a server needs, because a promotion writes new WAL segments and a checkpoint."""
 RETAINED_BYTES_MAX: Final = 1 << 30
 REPLAY_LAG_MAX_S: Final = 30
 
@@ -35,7 +35,11 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
 
 
 def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    """Debian enables every service that it installs, so an idle one is a problem only if the cluster needs it."""
+    """Yield the problems with a host's services and processes.
+
+    Debian enables every service that it installs, so a stopped service is treated as unused unless the
+    cluster needs it.
+    """
     manager = next((name for name in MANAGERS if any(node.runs(name) for node in hosts)), "")
     if not manager and host.server and "repmgr" in host.server.settings.get("shared_preload_libraries", ""):
         manager = "repmgrd"
@@ -80,7 +84,7 @@ def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
             words = {
                 key: getattr(permission, key) for key in ("program", "user", "target", "needed_by", "problem")
             }
-            # A script may test whether a program exists before it calls that.
+            # A missing program may be harmless, because a script may test for the program before calling it.
             is_optional = (
                 permission.use != "write"
                 and permission.needed_by.startswith("/")
@@ -204,7 +208,8 @@ def _primary(host: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
             )
     limit = host.manager.maximum_lag_bytes if host.manager else None
     lag = min((standby.flush_lag_bytes for standby in server.standbys), default=0)
-    # Patroni compares a standby with the position that the leader published up to one loop earlier.
+    # Allow for 10 s of WAL: Patroni compares a standby with the position that the leader published up to one
+    # loop earlier.
     if limit is not None and lag > limit + 10 * server.wal_bytes_per_s:
         yield FactProblem("standbys-too-far-behind", host.name, {"kilobytes": lag >> 10})
 

@@ -55,7 +55,7 @@ def psql(host: LiveHost, login: Mapping[str, str], *, is_sql: bool = True) -> st
 
 
 def patroni_login(patroni: LiveService, role: str) -> dict[str, str]:
-    """Return libpq's options for Patroni's ``superuser``, ``replication`` or ``rewind`` role, if it has that role."""
+    """Return libpq's options for Patroni's ``superuser``, ``replication`` or ``rewind`` role, or {} if unset."""
     login = patroni.patroni_config.login(role)
     stated = {key: login[key].text for key in ("username", "password", *_TLS_OPTIONS)}
     return {key.removesuffix("name"): value for key, value in stated.items() if value}

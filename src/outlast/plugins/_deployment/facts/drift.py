@@ -71,7 +71,11 @@ def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -
 
 
 def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
-    """Patroni promotes a standby that the DCS calls synchronous, so no other may confirm a commit."""
+    """Yield a problem if a standby can confirm commits although the DCS does not list it as synchronous.
+
+    Patroni promotes a standby that the DCS lists, which could lack those commits. Two standbys with the same
+    name are reported too.
+    """
     if primary.manager is None or not primary.manager.sync_members:
         return
     setting = server.settings.get("synchronous_standby_names", "")
@@ -87,7 +91,11 @@ def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator
 
 
 def _location(primary: ObservedHost) -> Iterator[FactProblem]:
-    """repmgrd promotes nothing unless it sees a node in the primary's location. Source: do_election in repmgrd."""
+    """Yield a problem if the primary is the only repmgr node in its location.
+
+    repmgrd promotes a standby only if it sees a node in the primary's location. Source: do_election in
+    repmgrd.
+    """
     locations = primary.manager.locations if primary.manager else {}
     own = locations.get(primary.member_name)
     if own is not None and len(locations) > 1 and list(locations.values()).count(own) == 1:
@@ -97,7 +105,10 @@ def _location(primary: ObservedHost) -> Iterator[FactProblem]:
 def _waits_after_promotion(
     standby: ObservedHost, server: ServerFact, hosts: Sequence[ObservedHost]
 ) -> Iterator[FactProblem]:
-    """repmgr leaves synchronous_standby_names as it is, so a standby's value must name one of its siblings."""
+    """Yield a problem if a standby's synchronous_standby_names names no other standby.
+
+    repmgr does not change the setting, so commits would block after this standby is promoted.
+    """
     if standby.manager is None or standby.manager.name != "repmgr":
         return
     setting = server.settings.get("synchronous_standby_names", "")
@@ -122,7 +133,11 @@ def _logical_slots(
 
 
 def _libraries(host: ObservedHost, primary: ObservedHost) -> Iterator[FactProblem]:
-    """A function whose library the primary lacks too is broken already, and no failover makes that worse."""
+    """Yield a problem for each library that a host lacks.
+
+    A library that only functions need is skipped if the primary lacks it too, because a failover would not
+    make that worse.
+    """
     preloaded = host.server.settings.get("shared_preload_libraries", "") if host.server else ""
     for library in host.missing_libraries:
         if library in re.split(r'[\s,"]+', preloaded) or library not in primary.missing_libraries:
@@ -135,7 +150,8 @@ def _client_rules(
     """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
     if not server.hba or server.hba == primary.hba:
         return
-    # Each node may list the others one by one. The logins between the nodes are tried instead.
+    # Rules for the nodes' own addresses are skipped, because each node may list only the other nodes. Real
+    # login attempts test those rules instead.
     between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
     clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
     primary_rules, standby_rules = list(map(_rule_of, primary.hba)), list(map(_rule_of, server.hba))
@@ -184,7 +200,7 @@ def _needs_password(server: ServerFact, session: SessionFact) -> bool:
 def _pooled_servers(
     standby: ObservedHost, server: ServerFact, primary: ObservedHost, primary_server: ServerFact
 ) -> Iterator[FactProblem]:
-    """Where the primary's PgBouncer leads to the server beside it, a standby's must do the same."""
+    """Yield a problem if the primary's PgBouncer can reach its local server, but a standby's PgBouncer cannot."""
     working = {pooled.database for pooled in primary.pooled_servers if pooled.port == primary_server.port}
     for pooled in standby.pooled_servers:
         if pooled.database not in working:
@@ -201,7 +217,7 @@ def _pooled_servers(
 
 
 def _entry_ports(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    """The hosts that share a virtual address should be reachable on the same ports."""
+    """Yield a problem if a port is blocked on this proxy, but open on a host that shares its virtual address."""
     partners = {host.name for host in hosts if set(host.virtual_addresses) & set(proxy.virtual_addresses)}
     attempts = [
         attempt for host in hosts for attempt in host.connections if attempt.program in ("haproxy", "pgpool")
@@ -216,7 +232,7 @@ def _entry_ports(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator
 
 
 def _rule_of(fact: HbaFact) -> HbaRule:
-    """Of the method, only whether it rejects is observed."""
+    """Convert an observed rule to an ``HbaRule``. The method is reduced to ``reject`` or ""."""
     method = "reject" if fact.rejects else ""
     if fact.source == LOCAL_SOCKET:
         return HbaRule("local", fact.databases, fact.users, "", method)
@@ -224,13 +240,16 @@ def _rule_of(fact: HbaFact) -> HbaRule:
 
 
 def _admits(rules: Sequence[HbaRule], clients: HbaFact) -> bool:
-    """Return whether the first rule that may match all of some clients lets them log in."""
+    """Return whether ``rules`` admit the given clients, judging by the first rule that may match all of them."""
     deciding = next((rule for rule in rules if _may_cover(rule, clients)), None)
     return deciding is not None and deciding.method != "reject"
 
 
 def _may_cover(rule: HbaRule, clients: HbaFact) -> bool:
-    """What only the server can resolve counts as a match."""
+    """Return whether a rule may match all the given clients.
+
+    Anything that only the server can resolve, such as a host name, is assumed to match.
+    """
     if clients.source == LOCAL_SOCKET:
         has_source = rule.kind == "local"
     else:
@@ -245,7 +264,7 @@ def _may_cover(rule: HbaRule, clients: HbaFact) -> bool:
 
 
 def _proxy_targets(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    """In each backend that leads to a primary, every standby needs a server that would work as well."""
+    """Yield a problem for each promotable standby that an HAProxy backend to the primary could not reach."""
     for target in proxy.proxy_targets:
         primary = next((host for host in hosts if host.is_primary and _leads_to(target, proxy, host)), None)
         if primary is None or primary.server is None:

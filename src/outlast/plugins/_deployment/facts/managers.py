@@ -38,7 +38,11 @@ SELECT json_build_object('is_paused', repmgr.repmgrd_is_paused(), 'nodes', json_
 
 @dataclass(frozen=True, slots=True)
 class PeerLogin:
-    """A login that a manager makes to another node. options: libpq's, with any password."""
+    """A login that a cluster manager makes to another node.
+
+    Attributes:
+        options: The libpq connection options, including any password.
+    """
 
     service: LiveService
     purpose: Literal["replication", "rewind", "repmgr"]
@@ -47,7 +51,11 @@ class PeerLogin:
 
 @dataclass(slots=True)
 class ManagerAnswer:
-    """What a manager tells beyond its fact. dynamic: Patroni's settings in the DCS."""
+    """The data from a cluster manager that later observations need, but that is not saved as a fact.
+
+    Attributes:
+        dynamic: Patroni's dynamic configuration, from the DCS.
+    """
 
     logins: list[PeerLogin] = field(default_factory=list)
     dynamic: Mapping[str, Any] = field(default_factory=dict)

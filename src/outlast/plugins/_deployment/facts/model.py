@@ -19,7 +19,11 @@ WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
 LOCAL_SOCKET: Final = "local"
 
 UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
-"""``exited``: systemd calls the unit active, but it has no process. ``skipped``: its condition is not met."""
+"""The state of a systemd unit.
+
+``exited`` means that the unit is active but has no process. ``skipped`` means that its start condition is not
+met.
+"""
 
 
 @dataclass(slots=True)
@@ -27,10 +31,10 @@ class UnitFact:
     """A systemd service.
 
     Attributes:
-        name: Without ``.service``.
-        program: Such as ``patroni``, or "" if it is not known.
-        files: Its unit file and drop-ins.
-        hides_watchdog: The directive that keeps the service from the watchdog device, or "".
+        name: The unit's name without ``.service``.
+        program: The program that the unit runs, such as ``patroni``, or "" if it is not known.
+        files: The unit file and drop-ins.
+        hides_watchdog: The directive that denies the service access to the watchdog device, or "".
     """
 
     name: str
@@ -43,7 +47,11 @@ class UnitFact:
 
 @dataclass(slots=True)
 class ListenerFact:
-    """A TCP port that other hosts can use. address: "" for all of the host's addresses."""
+    """A TCP port that other hosts can use.
+
+    Attributes:
+        address: The listening address, or "" for all of the host's addresses.
+    """
 
     address: str
     port: int
@@ -54,12 +62,12 @@ class ProcessFact:
     """The main process of one of the cluster's programs.
 
     Attributes:
-        unit: "" if no service started it.
+        unit: The systemd unit that started the process, or "".
         files: The configuration files that it reads.
-        changed_files: Those that were changed after it started, or after HAProxy's last reload.
-        version: What the running program reports, or "".
+        changed_files: The files that were changed after the process started, or after HAProxy's last reload.
+        version: The version that the running program reports, or "".
         dialled_ports: The ports on other hosts that its configuration names.
-        is_suspended: Whether a signal has stopped it. systemd still calls its unit active.
+        is_suspended: Whether a signal has stopped the process. systemd still reports its unit as active.
     """
 
     program: str
@@ -75,12 +83,12 @@ class ProcessFact:
 
 @dataclass(slots=True)
 class PermissionFact:
-    """Whether a service can use something.
+    """Whether a service is able to use a file or a program that it needs.
 
     Attributes:
         target: A path, or the program that sudo is to run.
-        needed_by: The setting or the script that names it.
-        problem: Why the service cannot use it, or "" if it can.
+        needed_by: The setting or the script that names the target.
+        problem: Why the service cannot use the target, or "" if it can.
     """
 
     program: str
@@ -93,7 +101,12 @@ class PermissionFact:
 
 @dataclass(slots=True)
 class WatchdogFact:
-    """Patroni's watchdog. problem: why Patroni cannot open it, or "". is_armed: Patroni holds it open."""
+    """The state of Patroni's watchdog device.
+
+    Attributes:
+        problem: Why Patroni cannot open the device, or "".
+        is_armed: Whether Patroni holds the device open.
+    """
 
     mode: Literal["off", "automatic", "required"]
     device: str
@@ -114,7 +127,11 @@ class ConnectionFact:
 
 @dataclass(slots=True)
 class LoginFact:
-    """An attempt to log in to another node as the manager would. error: "" if it worked."""
+    """An attempt to log in to another node as the cluster manager would.
+
+    Attributes:
+        error: The error message, or "" if the login worked.
+    """
 
     host: str
     purpose: Literal["replication", "rewind", "repmgr"]
@@ -145,7 +162,11 @@ class SlotFact:
 
 @dataclass(slots=True)
 class HbaFact:
-    """A rule of pg_hba.conf. source: a network, a name such as ``samenet``, or ``LOCAL_SOCKET``."""
+    """A rule of pg_hba.conf.
+
+    Attributes:
+        source: The clients' origin: a network, a name such as ``samenet``, or ``LOCAL_SOCKET``.
+    """
 
     databases: list[str]
     users: list[str]
@@ -156,7 +177,11 @@ class HbaFact:
 
 @dataclass(slots=True)
 class SessionFact:
-    """Sessions of a role that is not a superuser. source: an address or ``LOCAL_SOCKET``."""
+    """The open sessions of a role that is not a superuser.
+
+    Attributes:
+        source: The client's address, or ``LOCAL_SOCKET``.
+    """
 
     role: str
     database: str
@@ -187,7 +212,11 @@ class StandbyFact:
 
 @dataclass(slots=True)
 class ArchiverFact:
-    """The WAL archiver. is_failing: its last attempt failed, and that segment still waits."""
+    """The state of the WAL archiver.
+
+    Attributes:
+        is_failing: Whether the last attempt failed and that segment is still not archived.
+    """
 
     is_failing: bool
     waiting_segments: int
@@ -201,7 +230,7 @@ class ServerFact:
         settings: The running values of the parameters that decide durability.
         application_roles: The roles other than superusers that have sessions, the busiest first.
         is_receiving: Whether a standby streams from its upstream.
-        free_bytes: For the data directory or the WAL, whichever has less.
+        free_bytes: The free space for the data directory or for the WAL, whichever has less.
         rejected_lines: The places in its configuration files that it cannot parse or apply, as ``FILE:LINE``.
         altered_standby_names: What ALTER SYSTEM has set synchronous_standby_names to, or None.
         client_addresses: Where the sessions of roles other than superusers come from.
@@ -246,10 +275,10 @@ class ManagerFact:
     Attributes:
         barred_by: Why the node is never promoted, such as its tag, or "".
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
-        lacks_sync_standby: Patroni is in synchronous mode, and the DCS names no synchronous standby.
+        lacks_sync_standby: Whether Patroni is in synchronous mode while the DCS names no synchronous standby.
         members: The names of Patroni's members in the DCS.
         locations: repmgr's registered location of each active node, by its name.
-        sync_members: Those that the DCS calls synchronous.
+        sync_members: The members that the DCS lists as synchronous.
     """
 
     name: Literal["patroni", "repmgr"]
@@ -271,7 +300,7 @@ class QuorumFact:
     """The voting members of etcd, and how many of them one member reaches, including itself.
 
     Attributes:
-        alarms: Such as NOSPACE. etcd refuses writes while it has one.
+        alarms: The active alarms, such as NOSPACE. etcd refuses writes while an alarm is active.
     """
 
     members: int
@@ -281,7 +310,11 @@ class QuorumFact:
 
 @dataclass(slots=True)
 class DisabledRoute:
-    """A server or a database that a running proxy has taken out of use. state: in the proxy's own words."""
+    """A server or a database that a running proxy has taken out of use.
+
+    Attributes:
+        state: The state as the proxy reports it.
+    """
 
     program: str
     name: str
@@ -290,7 +323,11 @@ class DisabledRoute:
 
 @dataclass(slots=True)
 class ProxyTarget:
-    """A server in a running HAProxy's backend for writes. check_status: such as L7OK or L4TOUT."""
+    """A server in the write backend of a running HAProxy.
+
+    Attributes:
+        check_status: The result of the last health check, such as L7OK or L4TOUT.
+    """
 
     backend: str
     address: str
@@ -300,22 +337,26 @@ class ProxyTarget:
 
 @dataclass(slots=True)
 class ObservedHost:
-    """One host.
+    """Everything that was observed on one host.
 
     Attributes:
-        addresses: Its IPv4 addresses, each with its prefix.
-        virtual_addresses: Those that its keepalived may hold.
-        unlike_pooler_users: The users whom the primary's PgBouncer lists, and this one's lacks or lists with
-            another password.
-        stale_pooler_users: The users whose password in PgBouncer's auth_file is not the one that the server has.
-        pooler_commit_modes: The values of synchronous_commit that PgBouncer's ``connect_query`` sets, by database.
+        addresses: The host's IPv4 addresses, each with its prefix.
+        virtual_addresses: The addresses that the host's keepalived may hold.
+        unlike_pooler_users: The users of the primary's PgBouncer that are missing from this host's PgBouncer
+            or have a different password there.
+        stale_pooler_users: The users whose password in PgBouncer's auth_file is not the one that the server
+            has.
+        pooler_commit_modes: The values of synchronous_commit that PgBouncer's ``connect_query`` sets, by
+            database.
         dead_backends: HAProxy's backends for writes that have no server up.
         faulted_instances: keepalived's instances that cannot take their address.
-        unlogged_table: One such table of the primary, or "".
-        member_name: Its name for Patroni or repmgr, or "".
+        unlogged_table: The name of one unlogged table on the primary, or "".
+        member_name: The node's name in Patroni or repmgr, or "".
         changed_at_runtime: The settings whose running values differ from the file, by program.
-        misresolved_names: The other hosts' names that its services use, and that resolve to a foreign address here.
-        missing_libraries: Those that its PostgreSQL preloads, or that a function needs, and that are not installed.
+        misresolved_names: The other hosts' names that its services use, and that resolve to a wrong address
+            on this host.
+        missing_libraries: The libraries that are not installed, although PostgreSQL preloads them or a
+            function needs them.
         unobserved: What could not be observed.
     """
 
@@ -349,23 +390,23 @@ class ObservedHost:
 
     @property
     def is_primary(self) -> bool:
-        """Whether its PostgreSQL accepts writes, and is not repmgr's witness."""
+        """Whether the host's PostgreSQL accepts writes, and is not repmgr's witness."""
         is_witness = self.manager is not None and self.manager.is_witness
         return self.server is not None and not self.server.is_standby and not is_witness
 
     @property
     def is_standby(self) -> bool:
-        """Whether its PostgreSQL is in recovery."""
+        """Whether the host's PostgreSQL is in recovery."""
         return self.server is not None and self.server.is_standby
 
     @property
     def may_be_promoted(self) -> bool:
-        """Whether it is a standby that no tag or priority rules out."""
+        """Whether the host is a standby that no tag or priority rules out."""
         return self.is_standby and not (self.manager and self.manager.barred_by)
 
     @property
     def own_addresses(self) -> list[str]:
-        """Its addresses without their prefixes, except for the virtual ones."""
+        """The host's addresses without their prefixes, except for the virtual ones."""
         held = (address.partition("/")[0] for address in self.addresses)
         return [address for address in held if address not in self.virtual_addresses]
 
@@ -383,7 +424,11 @@ class ObservedHost:
 
 @dataclass(slots=True, kw_only=True)
 class ClusterFacts:
-    """The content of ``facts.json``. observed_at: in ISO 8601."""
+    """The content of ``facts.json``.
+
+    Attributes:
+        observed_at: The time of the observation, in ISO 8601 format.
+    """
 
     format: Literal["outlast-facts"] = "outlast-facts"
     version: int = VERSION
@@ -396,7 +441,11 @@ class ClusterFacts:
 
 
 def unobserved_line(subjects: Mapping[str, Sequence[str]]) -> str:
-    """Return one line that names each subject once, with its hosts. subjects: by host."""
+    """Return one line that lists everything that could not be observed, each item with its hosts.
+
+    Args:
+        subjects: The unobserved items, by host name.
+    """
     hosts: dict[str, list[str]] = {}
     for host, own in subjects.items():
         for subject in own:
@@ -410,12 +459,12 @@ class _Header:
 
 
 def dump_facts(facts: ClusterFacts) -> bytes:
-    """Return the content of the file."""
+    """Return the content of ``facts.json``."""
     return TypeAdapter(ClusterFacts).dump_json(facts, indent=2) + b"\n"
 
 
 def load_facts(text: str, file: str) -> ClusterFacts:
-    """Parse the file. Raises ConfigError."""
+    """Parse the text of ``facts.json``. Raises ConfigError."""
     try:
         if (version := TypeAdapter(_Header).validate_json(text).version) > VERSION:
             raise ConfigError(

@@ -83,7 +83,7 @@ def _addresses(source: LiveHost, target: LiveHost, listener: ListenerFact) -> li
 
 
 async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
-    """Record which of the other hosts' ports a host reaches. One that is open on any address counts as open."""
+    """Record which ports of the other hosts ``source`` can reach. A port is open if any address accepts."""
     places: dict[tuple[str, int, str], list[str]] = {}
     for target in (host for host in hosts if host is not source):
         for process in target.facts.processes:
@@ -106,7 +106,7 @@ async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
 
 
 async def observe_names(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
-    """Record the other hosts' names that a host's services connect to, and that lead elsewhere on this host."""
+    """Record the other hosts' names that the services on ``source`` use, and that resolve to a wrong address."""
     text = code_of("\n".join(service.text for service in source.services))
     used = {
         host.network_name: host
@@ -121,7 +121,7 @@ async def observe_names(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
 
 
 async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost]) -> None:
-    """Log in to the other named hosts as the manager would. A node that was not named is never contacted."""
+    """Log in to the other hosts as the cluster manager would. Nodes that are not in ``hosts`` are skipped."""
     if not logins:
         return
     names = sorted(

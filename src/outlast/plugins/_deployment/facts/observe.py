@@ -32,7 +32,7 @@ _VERSION: Final = 'record fact version; timeout 10 "$1" "$2" 2>&1 | sed q'
 
 
 async def together(jobs: Iterable[Awaitable[T]]) -> list[T]:
-    """Run some jobs at once. The first error ends the others, and is raised."""
+    """Run some jobs concurrently. The first error cancels the other jobs, and is raised."""
 
     async def run(job: Awaitable[T]) -> T:
         return await job
@@ -72,7 +72,7 @@ async def survey_hosts(accesses: Sequence[MachineAccess]) -> list[LiveHost]:
 
 
 def _qualified_name(host: LiveHost) -> str:
-    """Return a host's name with its domain, as the host or else the user states it, or ""."""
+    """Return a host's fully qualified name, from its own host name or else from the user's argument, or ""."""
     names = [host.node_name]
     if isinstance(host.access.via, str):
         names.append(host.access.via.removeprefix("ssh://").rpartition("@")[2].partition(":")[0])
@@ -88,7 +88,8 @@ async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
     logins = await together(_observe_host(host, function) for host in hosts)
     await together(network.observe_ports(host, hosts) for host in hosts)
     await together(network.observe_names(host, hosts) for host in hosts)
-    for host, own in zip(hosts, logins, strict=True):  # in turn, because each login takes a WAL sender
+    # One host at a time, because each replication login occupies a WAL sender.
+    for host, own in zip(hosts, logins, strict=True):
         await network.observe_logins(host, own, hosts)
     await compare_pooler_users(hosts)
     for host in hosts:

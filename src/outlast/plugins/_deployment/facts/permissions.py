@@ -1,7 +1,7 @@
-"""Asks whether a service could use its scripts, keys, sudo commands and watchdog.
+"""Checks whether a service could use its scripts, keys, sudo commands and watchdog.
 
-The questions are put with ``test``, ``stat`` and ``sudo -l``, as the service's user and in its mount namespace.
-No script is run, and the watchdog is never opened, because that arms it.
+The checks use ``test``, ``stat`` and ``sudo -l``. File access is checked as the service's user and in its
+mount namespace. No script is run, and the watchdog is never opened, because opening the device arms it.
 """
 
 from __future__ import annotations
@@ -124,7 +124,11 @@ _PATRONI_PROGRAMS: Final = ("postgres", "pg_ctl", "pg_controldata", "pg_isready"
 
 @dataclass(frozen=True, slots=True)
 class _Question:
-    """check: the name of a function in the script, without ``check_``."""
+    """One access check to run on the host.
+
+    Attributes:
+        check: The name of a shell function in ``_CHECK``, without the prefix ``check_``.
+    """
 
     check: str
     target: str
@@ -134,7 +138,7 @@ class _Question:
 async def observe_permissions(
     host: LiveHost, service: LiveService, server_settings: Mapping[str, str], dynamic: Mapping[str, Any]
 ) -> None:
-    """Record what a service needs, and whether it can use that.
+    """Record the files and commands that a service needs, and whether the service can use them.
 
     Args:
         server_settings: PostgreSQL's running settings that name files and commands.
@@ -182,13 +186,17 @@ async def observe_permissions(
 
 
 def _shown(call: ProgramCall) -> str:
-    """Most arguments are left out, because one may be a secret."""
+    """Return a call as text for the report. Most programs' arguments are omitted, because they may hold a secret."""
     has_plain_arguments = posixpath.basename(call.program) in _PLAIN_PROGRAMS
     return printable(" ".join([call.program, *(call.arguments if has_plain_arguments else ())]))
 
 
 def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
-    """A bare name in a script may be a function, or on a PATH that the script sets, so it is not checked."""
+    """Yield the access checks for a program call.
+
+    A command name without a path is not checked inside a script, where it may be a shell function or depend
+    on a PATH that the script sets.
+    """
     is_path = call.program.startswith("/")
     if posixpath.basename(call.program) == "repmgr":
         files = (path for option, path in pairwise(call.arguments) if option in ("-f", "--config-file"))
@@ -200,7 +208,11 @@ def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bo
 
 
 def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Question]:
-    """code: the script or the command that makes the call."""
+    """Yield the access checks for an ssh or scp call.
+
+    Args:
+        code: The text of the script or the command that makes the call.
+    """
     name = posixpath.basename(call.program)
     if name not in ("ssh", "scp"):
         return
@@ -209,13 +221,13 @@ def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Questi
         yield _Question("ssh", "ssh", needed_by)
     if not re.search(r"(?i)StrictHostKeyChecking|KnownHostsFile|ssh-keyscan| -F ", code):
         yield _Question("known_hosts", "ssh", needed_by)
-    # Another node's script calls the same program on this host.
+    # Check the remote program locally: the other nodes' copies of the script will run it on this host.
     if name == "ssh" and (program := remote_program(call)):
         yield _Question("remote", program, needed_by)
 
 
 async def _ask(host: LiveHost, service: LiveService, questions: list[_Question]) -> dict[str, str]:
-    """Record the answers, and return the text of the scripts among the targets."""
+    """Run the access checks and record the results. Return the text of each target that is a script."""
     if not questions:
         return {}
     program, keys = service.fact.program, [f"{question.check}:{question.target}" for question in questions]
@@ -243,7 +255,7 @@ async def _ask(host: LiveHost, service: LiveService, questions: list[_Question])
 
 
 def _as_script_user(keepalived: LiveService) -> tuple[LiveService, str]:
-    """Return keepalived as the user that runs its scripts, and the check for such a script."""
+    """Return the keepalived service switched to its script user, and the name of the check for its scripts."""
     configuration = keepalived.keepalived
     user = configuration.global_settings["script_user"].text
     if user == "root" or not re.fullmatch(r"[a-z_][\w-]*", user):
@@ -272,7 +284,8 @@ def _configured_commands(
         yield from ((command.key, command.text) for command in service.keepalived.commands)
     elif service.fact.program in ("repmgrd", "pgpool"):
         for line in command_lines(service.text):
-            # Pgpool-II finds these in if_cmd_path or arping_path.
+            # Skip the *_cmd settings without an absolute path, which Pgpool-II resolves in if_cmd_path or
+            # arping_path.
             if not (line.setting.endswith("_cmd") and not line.text.startswith("/")):
                 yield line.setting, line.text
 
@@ -316,7 +329,10 @@ def _configured_files(
 
 
 def _archives(command: str) -> Iterator[_Question]:
-    """A standby does not archive, so nothing shows that it could not until it is promoted."""
+    """Yield the access checks for the destination of ``archive_command``.
+
+    A standby normally does not archive, so a failure would only show after its promotion.
+    """
     if stanza := re.fullmatch(r"\S*pgbackrest +--stanza[= ]([\w.-]+) +archive-push +%p", command.strip()):
         yield _Question("stanza", stanza[1], "archive_command")
     elif not re.search(r"\b(ssh|mkdir|install|aws|gsutil|hdfs|docker)\b", command):
@@ -325,7 +341,10 @@ def _archives(command: str) -> Iterator[_Question]:
 
 
 def _logs(service: LiveService, server_settings: Mapping[str, str]) -> Iterator[_Question]:
-    """A program exits if it cannot open its log. For repmgr, that includes the command that promotes."""
+    """Yield the write check for a service's log.
+
+    A program exits if it cannot open its log. For repmgr, this also affects the promote command.
+    """
     program = service.fact.program
     if program == "postgres" and server_settings.get("logging_collector") == "on":
         directory = posixpath.join(service.directory, server_settings.get("log_directory", ""))

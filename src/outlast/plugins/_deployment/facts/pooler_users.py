@@ -1,6 +1,6 @@
-"""Compares the passwords that the PgBouncers beside the nodes have with each other, and with the server's.
+"""Compares the passwords of the nodes' PgBouncers with each other and with the passwords in PostgreSQL.
 
-Pooled connections hide a wrong one until the next failover. The passwords stay in memory.
+Pooled connections hide a wrong password until the next failover. The passwords are never written to disk.
 """
 
 from __future__ import annotations
@@ -48,13 +48,17 @@ async def _users_of(pooler: LiveService) -> dict[str, str] | None:
 
 
 def _are_different(first: str, second: str) -> bool:
-    """A hash and a plain password may stand for the same one, so only secrets of the same form are compared."""
+    """Return whether two secrets certainly differ.
+
+    Only secrets of the same form are compared, because a hash and a plaintext may represent the same
+    password.
+    """
     return first != second and secret_form(first) == secret_form(second)
 
 
 def _stale_users(pooler: LiveService, users: Mapping[str, str], hashes: Mapping[str, str]) -> list[str]:
     if any("password" in database.options for database in pooler.pgbouncer.databases.values()):
-        return []  # that password may be the one that reaches the server
+        return []  # PgBouncer may log in with the database entry's own password instead.
     return [
         printable(name) for name in users if hashes.get(name) and is_stale(name, users[name], hashes[name])
     ]
@@ -64,7 +68,8 @@ def is_stale(role: str, secret: str, stored: str) -> bool:
     """Return whether PgBouncer certainly cannot log in with its secret. Source: its manual, "auth_file"."""
     if _MD5.fullmatch(secret) or secret.startswith("SCRAM-"):
         return secret != stored
-    if not secret or not secret.isascii():  # it may come from elsewhere, or need SASLprep
+    # An empty password may be supplied elsewhere, and a non-ASCII one would need SASLprep.
+    if not secret or not secret.isascii():
         return False
     if verifier := _SCRAM.fullmatch(stored):
         salted = hashlib.pbkdf2_hmac(

@@ -1,4 +1,4 @@
-"""A problem on a running host. Its texts are in rules.yaml."""
+"""A problem that was found on a running host. The message templates are in rules.yaml."""
 
 from __future__ import annotations
 
@@ -13,14 +13,18 @@ import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
 @cache
 def fact_rule_texts() -> Mapping[str, Mapping[str, Any]]:
-    """Return the entry of each rule about running hosts."""
+    """Return the entries of rules.yaml, by rule name."""
     content = Path(__file__).with_name("rules.yaml").read_bytes()
     return dict(yaml.load(content, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
 
 
 @dataclass(frozen=True, slots=True)
 class FactProblem:
-    """A rule that a host's facts break. words: fill the rule's texts."""
+    """A violation of a rule by the facts that were observed on a host.
+
+    Attributes:
+        words: The values for the placeholders in the rule's message templates.
+    """
 
     rule: str
     host: str
@@ -30,21 +34,21 @@ class FactProblem:
         return fact_rule_texts()[self.rule].get(key)
 
     def text(self, key: str) -> str:
-        """Return its ``summary``, ``consequence``, ``correction`` or ``cost``. The last may be empty."""
+        """Return the formatted ``summary``, ``consequence``, ``correction`` or ``cost``. The cost may be empty."""
         text = str(self._entry(key) or "").format(host=self.host, **self.words)
         return "".join(filter(str.isprintable, text))
 
     @property
     def severity(self) -> Literal["error", "warning"]:
-        """As in a review."""
+        """The severity, with the same meaning as for a review finding."""
         return "error" if self.is_error else "warning"
 
     @property
     def is_error(self) -> bool:
-        """Whether it prevents a failover or loses commits. Any other problem is a warning."""
+        """Whether the problem prevents a failover or loses commits. Any other problem is a warning."""
         return bool(self._entry("severity") == "error")
 
     @property
     def bars_promotion(self) -> bool:
-        """Whether it keeps its host from taking over."""
+        """Whether the problem prevents the host from being promoted."""
         return bool(self._entry("bars_promotion"))

@@ -52,7 +52,10 @@ timeout 10 journalctl -qb -o cat -n 20000 -u "$1" | grep -iE 'entering|now in|St
 _ASKS_FOR_ROLE: Final = re.compile(
     r"(?i)primary|leader|/master|recovery|read.write|psql|patronictl|repmgr|:8008"
 )
-"""With such a check, the address follows the primary, and FAULT is the normal state on a standby."""
+"""Matches a keepalived check that tests the node's role.
+
+With such a check, the virtual address follows the primary, and FAULT is the normal state on a standby.
+"""
 
 
 def _rows(text: str) -> list[dict[str, str]]:
@@ -62,7 +65,7 @@ def _rows(text: str) -> list[dict[str, str]]:
 
 
 async def observe_haproxy(host: LiveHost, haproxy: LiveService) -> None:
-    """Record the servers for writes that are out of use, and a backend for writes that has no server up."""
+    """Record the disabled servers of HAProxy's write backends, and each write backend that has no server up."""
     subject = "the state of HAProxy's servers"
     lines = (line for section in haproxy.haproxy for line in section.all("stats", "socket"))
     sockets = (line.word_after("socket").removeprefix("unix@") for line in lines)
@@ -98,7 +101,8 @@ def _note_backend(host: LiveHost, rows: list[dict[str, str]]) -> None:
                 DisabledRoute("haproxy", printable(f"{backend}/{row['svname']}"), state)
             )
         if place := re.fullmatch(r"(\d+(?:\.\d+){3}):(\d{1,5})", row.get("addr", "")):
-            check_status = printable(row.get("check_status", "").removeprefix("* "))  # a check in progress
+            # HAProxy prefixes the status with "* " while a check is in progress.
+            check_status = printable(row.get("check_status", "").removeprefix("* "))
             host.facts.proxy_targets.append(ProxyTarget(backend, place[1], int(place[2]), check_status))
 
 
@@ -147,12 +151,12 @@ def _own_servers(host: LiveHost, pooler: PgbouncerConfig) -> Iterator[PooledServ
 
 
 def _is_paused(state: str, log: str) -> bool:
-    """Before 1.19, which has SHOW STATE, only the log shows a PAUSE of all databases."""
+    """Return whether all of PgBouncer is paused. Versions before 1.19 lack SHOW STATE, so their log is used."""
     return "paused,yes" in state if state.strip() else "PAUSE command" in log
 
 
 def _changed_limits(rows: list[dict[str, str]], pooler: PgbouncerConfig) -> list[str]:
-    """Return the limits in SHOW CONFIG that have neither the file's value nor, without one, the default."""
+    """Return the limits whose running value in SHOW CONFIG differs from the configured or default value."""
     changed = []
     for row in rows:
         if (name := row.get("key", "")) in _POOLER_LIMITS:
@@ -163,7 +167,7 @@ def _changed_limits(rows: list[dict[str, str]], pooler: PgbouncerConfig) -> list
 
 
 async def observe_pgpool(host: LiveHost, pgpool: LiveService) -> None:
-    """Record the servers that Pgpool-II has detached. Its status file has one line for each."""
+    """Record the servers that Pgpool-II has detached, from its status file, which has one line per server."""
     subject = "the state of Pgpool-II's servers"
     directories = filter(None, (pgpool.settings.get("work_dir"), pgpool.settings.get("logdir")))
     script = 'record fact states; for top; do cat "$top/pgpool_status" && break; done'
@@ -178,7 +182,7 @@ async def observe_pgpool(host: LiveHost, pgpool: LiveService) -> None:
 
 
 async def observe_keepalived(host: LiveHost, keepalived: LiveService) -> None:
-    """Record its addresses, and the instances that its log shows in the state FAULT."""
+    """Record keepalived's virtual addresses, and the VRRP instances that its log shows in the FAULT state."""
     subject, configuration = "the state of keepalived", keepalived.keepalived
     host.facts.virtual_addresses = configuration.virtual_ipv4_addresses
     records = await keepalived.ask(subject, _KEEPALIVED_LOG, [keepalived.fact.unit or "keepalived"])
@@ -196,5 +200,6 @@ def vrrp_states(log: str, instances: Sequence[str]) -> dict[str, str]:
     current = log.rpartition("Starting Keepalived")[2]
     states = dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", current))
     if not states and re.search(r"VRRP_Script\(.*\) (failed|timed)", current):
-        return dict.fromkeys(instances, "FAULT")  # an instance that starts in this state does not log it
+        # An instance that starts in the FAULT state does not log that state.
+        return dict.fromkeys(instances, "FAULT")
     return states

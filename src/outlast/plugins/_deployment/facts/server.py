@@ -16,7 +16,8 @@ from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import printable
 
 _POSITION: Final = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
-# A setting with a dot belongs to an extension or an application, and can be a secret.
+# role_settings omits names with a dot, because they belong to an extension or an application and can hold
+# secrets.
 _QUERY: Final = rf"""
 SELECT {_POSITION} AS before, clock_timestamp() AS since \gset
 SELECT pg_sleep(1) \gset
@@ -105,7 +106,8 @@ WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalo
 _UNLOGGED: Final = """
 SELECT current_database() || '.' || oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' LIMIT 1
 """
-# A standby has the primary's catalogs, so it knows which libraries it would need.
+# A standby has a copy of the primary's catalogs, so this query also finds the libraries that it would need as
+# primary.
 _MISSING_LIBRARIES: Final = r"""
 SELECT json_agg(DISTINCT library) FROM (
   SELECT probin FROM pg_proc WHERE probin IS NOT NULL
@@ -130,7 +132,7 @@ record fact free; df -Pk "$1" "$1/pg_wal/"
 
 
 def _with_prefix(source: str) -> str:
-    """pg_hba_file_rules gives a network with its mask."""
+    """Convert an ``address/netmask`` pair from pg_hba_file_rules to CIDR notation. Other text is unchanged."""
     address, _, mask = source.partition("/")
     try:
         return str(ip_network((address, int(ip_address(mask)).bit_count()), strict=False))
@@ -139,14 +141,14 @@ def _with_prefix(source: str) -> str:
 
 
 class ServerSession:
-    """Queries a host's server as its own user, or with Patroni's superuser password."""
+    """Queries a host's PostgreSQL as the server's operating system user, or with Patroni's superuser login."""
 
     def __init__(self, host: LiveHost, postgres: LiveService) -> None:
         self._host, self._postgres = host, postgres
         self._logins: list[dict[str, str]] = []
 
     async def observe(self) -> dict[str, str]:
-        """Record the server's facts. Return the settings that name its files and commands, which are not stored."""
+        """Record the server's facts, and return the settings that name files and commands. Those are not saved."""
         subject = "PostgreSQL's settings, replication and archiver"
         if (records := await self._postgres.ask(subject, _PID_FILE, [self._postgres.directory])) is None:
             return {}
@@ -169,7 +171,10 @@ class ServerSession:
         return named
 
     def _ways_in(self, pid_file: list[str]) -> list[dict[str, str]]:
-        """Source: the line numbers in PostgreSQL's pidfile.h."""
+        """Return the libpq options of each local login to try, from the lines of postmaster.pid.
+
+        Source: the line numbers in PostgreSQL's pidfile.h.
+        """
         port, socket_directory, address = (*pid_file[3:6], "", "", "")[:3]
         patroni = self._host.service("patroni")
         superuser = patroni_login(patroni, "superuser") if patroni else {}
@@ -179,7 +184,7 @@ class ServerSession:
     async def _query(
         self, subject: str, query: str, databases: Iterable[str] = ("postgres",), **variables: str
     ) -> str:
-        """Return the first answer that some login gets from some database."""
+        """Run a query with each database and login in turn, and return the first non-empty result."""
         options = shlex.join(f"--variable={name}={value}" for name, value in variables.items())
         commands = [
             f"""answer=$(printf %s "$1" | {psql(self._host, login | {"dbname": database})} {options})"""
@@ -194,7 +199,7 @@ class ServerSession:
         return records["fact"].get("answer", "") if records else ""
 
     async def observe_databases(self, auth_function: tuple[str, str] | None) -> None:
-        """Record missing libraries. On the primary, also an unlogged table and the function of ``auth_query``."""
+        """Record missing libraries. On the primary, also record an unlogged table and the ``auth_query`` function."""
         subject = "PostgreSQL's databases"
         databases = [str(name) for name in parsed(await self._query(subject, _DATABASES)) or ()]
         missing = parsed(await self._query(subject, _MISSING_LIBRARIES, databases)) or ()
@@ -206,7 +211,7 @@ class ServerSession:
             await self._observe_auth_function(databases, *auth_function)
 
     async def password_hashes(self) -> dict[str, str]:
-        """Return the stored password of each ordinary role that has a session. They must never be recorded."""
+        """Return the password hash of each non-superuser role that has a session. The hashes must never be saved."""
         hashes = parsed(await self._query("the passwords that PgBouncer needs", _SECRETS))
         return {str(role): str(secret) for role, secret in hashes.items()} if isinstance(hashes, dict) else {}
 

@@ -102,14 +102,15 @@ _USUAL_FILES: Final = {
 
 @dataclass
 class LiveService:
-    """A running program. Unlike its fact, this holds secrets and is never stored.
+    """A running program on an observed host. Unlike ``ProcessFact``, it holds secrets and is never saved.
 
     Attributes:
-        runner: The command that gives a shell the service's user, groups and view of the files.
+        runner: The command prefix that runs a shell with the service's user, groups and mount namespace.
         may_gain_privileges: False under ``NoNewPrivileges``, which breaks sudo.
-        started_s: When it started, in Unix time. For HAProxy, which starts a worker for each reload, that worker's.
-        texts: Its configuration files, by path.
-        scripts: The scripts that it runs, by path, once its permissions are observed.
+        started_s: The start time, in Unix time. For HAProxy, this is the start of the newest worker, because
+            each reload starts a worker.
+        texts: The text of each configuration file, by path.
+        scripts: The scripts that it runs, by path. ``observe_permissions`` fills this in.
     """
 
     access: MachineAccess
@@ -128,12 +129,12 @@ class LiveService:
 
     @property
     def text(self) -> str:
-        """All of its configuration files."""
+        """The concatenated text of the program's configuration files."""
         return "\n".join(self.texts.values())
 
     @cached_property
     def settings(self) -> dict[str, str]:
-        """Its ``name = value`` lines."""
+        """The ``name = value`` settings in the program's configuration files."""
         lines = parse_conf(self.text, self.fact.program)
         return {line.name: line.value for line in lines if line.value is not None}
 
@@ -149,10 +150,10 @@ class LiveService:
 
     @cached_property
     def patroni_config(self) -> PatroniLocalConfig:
-        """Patroni's configuration, with the overrides of its variables."""
+        """Patroni's configuration, including the overrides from its environment variables."""
         sources = []
         for source in (Source(path, text) for path, text in sorted(self.texts.items())):
-            with suppress(ConfigError):  # the review reports it
+            with suppress(ConfigError):  # The review reports a file that does not parse.
                 read_yaml(source, "patroni")
                 sources.append(source)
         return PatroniLocalConfig(read_local_settings(sources, variable_settings(self.variables)))
@@ -165,7 +166,7 @@ class LiveService:
         return parse(sources, HaproxyEnvironment(dict(self.variables))).sections
 
     async def ask(self, subject: str, script: str, arguments: Iterable[str] = ()) -> Records | None:
-        """Run a script as the service. If that fails, record the subject as unobserved and return None."""
+        """Run a script as the service's user. On failure, record ``subject`` as unobserved and return None."""
         exports = "".join(
             f"export {name}={shlex.quote(value)}\n"
             for name, value in self.variables.items()
@@ -180,13 +181,14 @@ class LiveService:
 
 @dataclass(slots=True)
 class LiveHost:
-    """A host while it is observed.
+    """The working state for a host that is being observed.
 
     Attributes:
         address_lines: The output of ``ip -o -4 addr``.
-        password_hashes: Those of the roles with sessions on its primary, to compare with PgBouncer's.
+        password_hashes: On the primary, the hashes of the roles that have sessions, for comparison with
+            PgBouncer's passwords.
         node_name: The output of ``uname -n``.
-        qualified_name: Its name with its domain, if another host has the same short name, or else "".
+        qualified_name: The fully qualified name if another host has the same short name, or else "".
         contained: The programs that run in its containers, which are not observed.
     """
 
@@ -202,11 +204,11 @@ class LiveHost:
 
     @property
     def network_name(self) -> str:
-        """The shortest name by which the other hosts can refer to it."""
+        """The shortest name that the other hosts can use for this host."""
         return self.qualified_name or self.facts.name
 
     def service(self, program: str) -> LiveService | None:
-        """Return the oldest process of a program."""
+        """Return the first running service of a program, or None."""
         return next((service for service in self.services if service.fact.program == program), None)
 
 
@@ -286,7 +288,10 @@ def _least(numbers: str) -> int:
 
 
 def _listeners(table: str, pid: str, command: str) -> list[ListenerFact]:
-    """Read the output of ``ss -ltnp``. HAProxy's sockets belong to its worker."""
+    """Return a process's listening ports from the output of ``ss -ltnp``.
+
+    HAProxy is matched by name rather than by PID, because its sockets belong to a worker process.
+    """
     owner = '("haproxy",' if command == "haproxy" else f",pid={pid},"
     found = {
         ("" if address in ("*", "0.0.0.0", "[::]") else address, int(port))
@@ -303,12 +308,12 @@ def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]
             shown[key] = f"{shown.get(key, '')} {value}".strip()
         name, words = shown.get("Id", asked).removesuffix(".service"), set(text.split())
         if not re.fullmatch(r"[\w@.-]+", name) or (name != asked and name in records["unit"]):
-            continue  # an alias
+            continue  # This name is an alias of another unit, or is not a valid unit name.
         own = [process.program for process in processes if process.unit == name]
         started = re.search(r"path=\S*/(\S+)", shown.get("ExecStart", ""))
         stem = re.sub(r"[-@]?\d.*|@.*", "", name)
         named = [_PROGRAMS[word] for word in (started[1] if started else "", stem) if word in _PROGRAMS]
-        # A unit's processes can include a PostgreSQL that its program has started.
+        # PostgreSQL comes last, because the unit's real program, such as Patroni, may have started it.
         programs = [*named, *sorted(own, key=lambda program: program == "postgres"), ""]
         yield UnitFact(
             name,
@@ -329,7 +334,10 @@ def _state(words: set[str], shown: Mapping[str, str]) -> UnitState:
 
 
 def _hides_watchdog(shown: Mapping[str, str]) -> str:
-    """Source: systemd.exec(5) and systemd.resource-control(5)."""
+    """Return the directive that denies a unit access to the watchdog device, or "".
+
+    Source: systemd.exec(5) and systemd.resource-control(5).
+    """
     if shown.get("PrivateDevices") == "yes":
         return "PrivateDevices"
     if "/dev/watchdog" in shown.get("InaccessiblePaths", ""):

@@ -13,7 +13,8 @@ from outlast.plugins._deployment.commands import ProgramCall
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import ask
 
-# Root asks for the user, because a question from a user who has no rule is logged as an incident.
+# Root lists the rules on the user's behalf, because sudo logs an incident when a user without rules runs sudo
+# -l.
 _LIST: Final = r"""
 command -v sudo >/dev/null || record fact missing
 record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat
@@ -23,7 +24,10 @@ record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat
 async def sudo_problems(
     host: LiveHost, service: LiveService, calls: Sequence[ProgramCall]
 ) -> dict[ProgramCall, str]:
-    """Return why each call would fail, or "" for one that would work. One that cannot be judged is left out."""
+    """Return why each sudo call would fail, or "" for a call that would work.
+
+    The result is empty if sudo's rules cannot be listed.
+    """
     if not calls:
         return {}
     if not service.may_gain_privileges:
@@ -51,7 +55,10 @@ async def sudo_problems(
 
 
 def _is_literal(call: ProgramCall) -> bool:
-    """A last argument of 1 or 2 may be the start of a redirection."""
+    """Return whether all of a call's arguments are known literally.
+
+    A final argument of 1 or 2 is not trusted, because it may be the start of a redirection such as ``2>&1``.
+    """
     words = (call.sudo_user, *call.arguments)
     return not call.is_wrapped and words[-1] not in ("1", "2") and not re.search(r"[$%`*]", " ".join(words))
 
@@ -60,7 +67,7 @@ def sudo_problem(listing: str, call: ProgramCall, *, is_refused: bool) -> str:
     """Return why a call would fail, or "".
 
     Args:
-        listing: The output of ``sudo -l``, which alone shows whether a password is needed.
+        listing: The output of ``sudo -l``, which is the only way to see whether a password is needed.
         is_refused: Whether sudo has refused this exact command.
     """
     defaults, _, rules = listing.partition(" may run the following")
@@ -74,7 +81,10 @@ def sudo_problem(listing: str, call: ProgramCall, *, is_refused: bool) -> str:
 
 
 def _rules(text: str) -> Iterator[tuple[str, bool]]:
-    """Yield each command of the rules, and whether it needs a password. A tag lasts to the end of its line."""
+    """Yield each command in sudo's rules, and whether it needs a password.
+
+    A tag such as ``NOPASSWD:`` also applies to the later commands on its line.
+    """
     for line in re.findall(r"(?m)^\s+\(.*?\)\s*(.*)", text):
         needs_password = True
         for entry in re.split(r"(?<!\\), ", line):
