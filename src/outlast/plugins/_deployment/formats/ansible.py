@@ -20,7 +20,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source, shown
 
 HOSTS_MAX: Final = 1000
-"""Hosts that one pattern, such as ``db[01:20]``, may stand for."""
+"""The most hosts that one pattern, such as ``db[01:20]``, may expand to."""
 
 VAULT: Final = "$ANSIBLE_VAULT"
 _SECTION: Final = re.compile(r"\s*\[([\w.-]+)(?::(\w+))?\]\s*(?:[#;].*)?")
@@ -30,14 +30,18 @@ _JSON: Final[TypeAdapter[JsonValue]] = TypeAdapter(JsonValue)
 
 @dataclass(frozen=True, slots=True)
 class Variable:
-    """A value and where it was set. lines: of the values inside it, by their path below it."""
+    """An Ansible value, with the place where it was set.
+
+    Attributes:
+        lines: The line number of each nested value, by its path relative to this value.
+    """
 
     value: JsonValue
     at: At
     lines: Mapping[Path, int | None] = field(default_factory=dict)
 
     def below(self, key: str | int) -> Variable:
-        """Return an entry of a mapping or a list; its value is None if there is none."""
+        """Return an entry of this mapping or list. A missing entry has the value None."""
         value: JsonValue = None
         if isinstance(self.value, dict):
             value = self.value.get(str(key))
@@ -93,7 +97,7 @@ class Inventory:
         return {host: at for name in self._descendants(names) for host, at in self.groups[name].hosts.items()}
 
     def variables(self, host: str | None) -> Variables:
-        """Return a host's variables, or for None those of the group ``all``."""
+        """Return a host's variables. If ``host`` is None, return the variables of the group ``all``."""
         groups = [name for name in self.groups if name != "all" and host in self.hosts(name)]
         depths = {name: sum(name in self._descendants([other]) for other in groups) for name in groups}
         order = ["all", *sorted(groups, key=lambda name: (depths[name], name))]
@@ -178,7 +182,10 @@ def file_variables(source: Source) -> Variables:
 
 
 def read_variables(files: Iterable[FilePath]) -> Variables:
-    """Return the variables of those files that exist; later ones win. A vault becomes a variable named by VAULT."""
+    """Return the merged variables of the files that exist. Later files override earlier ones.
+
+    A file that is encrypted with Ansible Vault is represented by a variable whose name is ``VAULT``.
+    """
     variables: Variables = {}
     for source in (Source.read(str(file)) for file in files if file.is_file()):
         if source.text.startswith(VAULT):

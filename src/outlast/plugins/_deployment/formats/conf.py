@@ -15,7 +15,7 @@ from typing import Final
 
 INCLUDES: Final = ("include", "include_if_exists", "include_dir")
 INCLUDED_MAX: Final = 100
-"""Files that one file may include, at any depth. This also ends a file that includes itself."""
+"""The most files that one file may include, directly or indirectly."""
 
 _BLANKS: Final = " \t\r"
 _LETTER: Final = r"(?:[A-Za-z_]|[^\x00-\x7f])"
@@ -29,7 +29,7 @@ _BARE_VALUE: Final = re.compile(
     r"|[-+]?[0-9]*\.[0-9]*(?:[Ee][-+]?[0-9]+)?"
 )
 _QUALIFIED_NAME: Final = re.compile(rf"{_ID}\.{_ID}")
-"""PostgreSQL's scanner takes this for a parameter's name, so it needs quotes as a value."""
+"""Matches ``a.b``. PostgreSQL's scanner reads that as a parameter name, so such a value needs quotes."""
 _PGPOOL_TOKEN: Final = re.compile(
     rf"#.*|{_PGPOOL_STRING.pattern}|{_LETTER}(?:{_LETTER}|[-0-9.:/])*"
     r"|[-+]?[0-9]*\.[0-9]*(?:[Ee][-+]?[0-9]+)?|[-+]?(?:0x[0-9a-fA-F]+|[0-9]+)[a-zA-Z]*|[^ \t\r]"
@@ -45,10 +45,11 @@ class ConfLine:
 
     Attributes:
         key: The setting's name as it is written, or "" if the line has none.
-        value: Without quotes and escapes, or None if the value cannot be parsed.
+        value: The value without quotes and escapes, or None if the value cannot be parsed.
         span: Where the value is in the line, with its quotes.
-        error: Why PostgreSQL's scanner refuses the line, or "". It never quotes the line. A line that only lacks
-            quotes, as repmgr 4 allowed, still has a value. Pgpool-II accepts some of these lines.
+        error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. A line
+            that only lacks quotes, as repmgr 4 allowed, still has a value. Pgpool-II accepts some of these
+            lines.
     """
 
     number: int
@@ -60,13 +61,13 @@ class ConfLine:
 
     @property
     def name(self) -> str:
-        """The setting's name in lower case. Only PostgreSQL ignores its case."""
+        """The setting's name in lower case. PostgreSQL ignores the case of names, but repmgr and Pgpool-II do not."""
         return self.key.lower()
 
 
 @lru_cache(maxsize=128)
 def parse_conf(text: str, kind: str = "postgresql") -> tuple[ConfLine, ...]:
-    """Return the lines of one file. An include is a line like any other."""
+    """Return the lines of one file. Include directives are returned as ordinary lines, and are not followed."""
     return tuple(
         _parse_line(number, line, kind)
         for number, line in enumerate(text.split("\n"), start=1)
@@ -75,12 +76,15 @@ def parse_conf(text: str, kind: str = "postgresql") -> tuple[ConfLine, ...]:
 
 
 def is_conf(text: str) -> bool:
-    """Return whether PostgreSQL's scanner takes every line of a text."""
+    """Return whether PostgreSQL's scanner accepts every line of a text."""
     return not any(line.error for line in parse_conf(text))
 
 
 def pgpool_refuses(line: str) -> bool:
-    """Return whether Pgpool-II reports a syntax error. It takes any token for a value, and then expects a name."""
+    """Return whether Pgpool-II reports a syntax error for a line.
+
+    Its parser accepts any token as a value, and then expects the next token to be a name.
+    """
     tokens = (found[0] for found in _PGPOOL_TOKEN.finditer(line) if not found[0].startswith("#"))
     for name in tokens:
         if not re.fullmatch(_ID, name):
@@ -126,12 +130,15 @@ def has_placeholder(text: str) -> bool:
 
 
 def include_target(path: str, name: str) -> str:
-    """Return the path that an include in a file names."""
+    """Resolve the include target ``name`` relative to the including file ``path``."""
     return posixpath.normpath(posixpath.join(posixpath.dirname(path), name))
 
 
 def included_paths(directive: str, target: str, paths: Collection[str]) -> list[str]:
-    """Return those of a host's paths that an include reads, in their order. pg_hba.conf has the same directives."""
+    """Return the files among ``paths`` that an include directive reads, in reading order.
+
+    pg_hba.conf has the same include directives.
+    """
     if directive != "include_dir":
         return [target] if target in paths else []
     inside = (path for path in paths if posixpath.dirname(path) == target)
@@ -143,7 +150,8 @@ def lines_with_includes(
 ) -> Iterator[tuple[str, ConfLine]]:
     """Yield each line with its file's path, in the order in which the program reads them.
 
-    An include is replaced by the lines that it reads. It is yielded itself only if it finds no file.
+    An include directive is replaced by the included lines. The directive itself is yielded only if it matches
+    no file.
 
     Args:
         paths: All files of the host.
@@ -170,7 +178,7 @@ def lines_with_includes(
 def conf_values(
     path: str, paths: Collection[str], read: Callable[[str], str], kind: str = "postgresql"
 ) -> dict[str, str]:
-    """Return the value that counts for each name. See ``lines_with_includes`` for the arguments."""
+    """Return the effective value of each setting. See ``lines_with_includes`` for the arguments."""
     return {
         line.name: line.value
         for _, line in lines_with_includes(path, paths, read, kind)
@@ -179,9 +187,10 @@ def conf_values(
 
 
 def with_assignment(text: str, name: str, value: object, kind: str = "postgresql") -> str:
-    """Return the text with the line that decides a setting changed, or else with a new line.
+    """Return the text with a setting's last assignment changed, or with a new line if there is none.
 
-    A changed line keeps its comment. A new one goes below the setting's commented default, if there is one.
+    A changed line keeps its comment. A new line goes below the setting's commented-out default, if there is
+    one.
     """
     lines = text.split("\n")
     settings = [line for line in parse_conf(text, kind) if line.value is not None]
@@ -204,7 +213,8 @@ def _place_for(name: str, lines: list[str]) -> int:
     index = next((index + 1 for index, line in enumerate(lines) if default.match(line)), None)
     if index is None:
         return len(lines) if lines[-1] else len(lines) - 1
-    while index < len(lines) and re.match(r"[ \t]+#", lines[index]):  # the default's comment goes on
+    # Skip the continuation lines of the default's comment.
+    while index < len(lines) and re.match(r"[ \t]+#", lines[index]):
         index += 1
     return index
 

@@ -1,4 +1,4 @@
-"""Reads PostgreSQL's booleans, numbers and units. A value may be text, or what YAML made of it.
+"""Reads PostgreSQL's booleans, numbers and units. A value may be a string or a parsed YAML scalar.
 
 Sources: parse_bool in bool.c; parse_int and convert_to_base_unit in guc.c.
 """
@@ -19,7 +19,7 @@ _MICROSECONDS: Final = {
 }
 _BYTES: Final = {"B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
 _BLOCKS: Final = {"8kB": 8 << 10, "16MB": 16 << 20}
-"""Units that a parameter can have, but that a value cannot name."""
+"""Base units of some parameters, in bytes. They cannot be written as the suffix of a value."""
 _QUANTITY: Final = re.compile(
     r"([-+]?(?:0[xX][0-9a-fA-F]{1,16}|(?:[0-9]{1,30}(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)?))\s*([A-Za-z]*)"
 )
@@ -39,8 +39,10 @@ def as_number(value: object, unit: str = "", *, is_integer: bool = True) -> floa
     """Return a value in its parameter's unit, or None if PostgreSQL refuses it.
 
     Args:
-        unit: As in ``pg_settings``, such as ``ms`` or ``8kB``. It applies to a value that names none.
-        is_integer: Whether the parameter is one. Its value is then rounded, and a leading zero means octal.
+        unit: The parameter's unit as in ``pg_settings``, such as ``ms`` or ``8kB``. It applies to a value
+            without a unit.
+        is_integer: Whether the parameter is an integer. The value is then rounded, and a leading zero means
+            octal.
     """
     quantity = _QUANTITY.fullmatch(str(value).strip())
     if quantity is None:
@@ -66,6 +68,6 @@ def as_number(value: object, unit: str = "", *, is_integer: bool = True) -> floa
 
 
 def as_seconds(value: object, unit: str) -> float | None:
-    """Return a duration in seconds, or None if it is not one. unit: that of a value that names none."""
+    """Return a duration in seconds, or None if it is invalid. ``unit`` applies to a value without a unit."""
     number = as_number(value, unit)
     return None if number is None else number * _MICROSECONDS[unit] / _MICROSECONDS["s"]

@@ -1,4 +1,4 @@
-"""Reads and edits Consul's configuration. One parser takes both formats, because HCL includes JSON's syntax."""
+"""Reads and edits Consul's configuration. One parser handles HCL and JSON, because HCL includes JSON's syntax."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _TOKEN: Final = re.compile(
     re.DOTALL | re.MULTILINE,
 )
 _DEPTH_MAX: Final = 16
-"""Whatever is nested more deeply is not read."""
+"""The maximum nesting depth. The parser stops at a block that is nested more deeply."""
 
 
 @dataclass(slots=True)
@@ -21,9 +21,9 @@ class ConsulEntry:
     """A key with its value.
 
     Attributes:
-        path: The keys of the blocks around it, and its own.
-        value: Text, a list of texts, or None for a block.
-        start: Where its key starts in the text. The value lies between ``value_start`` and ``end``.
+        path: The keys of the enclosing blocks, followed by the entry's key.
+        value: A string, a list of strings, or None for a block.
+        start: The offset of the key in the text. The value lies between ``value_start`` and ``end``.
     """
 
     path: tuple[str, ...]
@@ -36,7 +36,7 @@ class ConsulEntry:
 
 @dataclass(slots=True)
 class _OpenBracket:
-    """A block or a list that is being read. entry: None if it has no key."""
+    """A block or a list that is being parsed. ``entry`` is None if the block or list has no key."""
 
     path: tuple[str, ...]
     entry: ConsulEntry | None = None
@@ -80,7 +80,8 @@ def read_entries(text: str) -> list[ConsulEntry]:
             key.value_start, key.end, key.value = token.start(), token.end(), word.strip('"')
             entries.append(key)
         elif word != ",":
-            if key is None or key.line != line:  # otherwise this is the label of a block
+            # A second word on the key's line is a block label, and is skipped.
+            if key is None or key.line != line:
                 key = ConsulEntry((*inner.path, word.strip('"')), line, token.start())
             continue
         key, expects_value = None, False
@@ -88,7 +89,11 @@ def read_entries(text: str) -> list[ConsulEntry]:
 
 
 def with_texts(text: str, change: Callable[[str, str], str]) -> str:
-    """Return a file with other texts as values. change: takes a key and its value, and returns its new value."""
+    """Return a file's text with its scalar values rewritten.
+
+    Args:
+        change: Takes a dotted key and its value, and returns the new value.
+    """
     parts, copied = [], 0
     for entry in read_entries(text):
         if isinstance(entry.value, str) and (new := change(".".join(entry.path), entry.value)) != entry.value:
@@ -98,7 +103,7 @@ def with_texts(text: str, change: Callable[[str, str], str]) -> str:
 
 
 def with_switch_instead(text: str, block: str, switch: str) -> str:
-    """Return a file in which a switch that is off replaces a block. The other lines keep their numbers."""
+    """Return the text with the top-level ``block`` replaced by ``switch = false``, keeping all line numbers."""
     for entry in read_entries(text):
         if entry.path == (block,):
             new = (

@@ -17,14 +17,14 @@ _LONE_CR: Final = re.compile(r"\r[^\r\n]")
 
 
 class EncodingFlaw(Enum):
-    """What an editor or a shell did to a file. Whether that matters depends on the program that reads it."""
+    """A way in which a file differs from plain UTF-8. Whether a flaw matters depends on the reading program."""
 
     UTF16 = auto()
     UTF16_WITHOUT_BOM = auto()
     UTF32 = auto()
     BOM_BEFORE_SETTING = auto()
     BOM_BEFORE_COMMENT = auto()
-    """Or before an empty line."""
+    """A byte order mark precedes a comment or an empty line."""
     CR_AFTER_COMMENT = auto()
     """Lines end in CR alone, and the file has a comment, which then hides the rest."""
     CR = auto()
@@ -34,7 +34,7 @@ class EncodingFlaw(Enum):
     NUL_AT_END = auto()
     CODE_PAGE = auto()
     CODE_PAGE_IN_COMMENT = auto()
-    """On a line that has only a comment."""
+    """A byte that is not UTF-8 occurs on a line that has only a comment."""
 
 
 def encoding_flaws(content: bytes) -> dict[EncodingFlaw, int]:

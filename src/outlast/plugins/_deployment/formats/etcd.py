@@ -31,7 +31,7 @@ TYPICAL_OPTIONS: Final = (
     "advertise-client-urls",
     "election-timeout",
 )
-"""No other program of a cluster has these."""
+"""Options that identify etcd, because no other program of a cluster has them."""
 _COMMAND_LINES_MAX: Final = 100
 _TYPICAL_KEY: Final = re.compile(
     rf"""(?:^|[{{,]|^[ \t]+(?=["']))[ ]?["']?(?:{"|".join(TYPICAL_OPTIONS)})["']?:""", re.MULTILINE
@@ -63,12 +63,15 @@ def read_configuration_file(source: Source) -> dict[str, FileSetting]:
 
 
 def legible_options(text: str) -> dict[str, str]:
-    """Return the options that can still be made out, line by line, in a configuration file that does not parse."""
+    """Return the options that can be salvaged, line by line, from a configuration file that does not parse."""
     return {statement.key: statement.value for statement in _keys_in(re.sub(r"(?m)^[ \t]+", "", text))}
 
 
 def read_statements(source: Source) -> dict[str, FileSetting]:
-    """Return the options that the flags and variables in a text set. A flag wins, and an empty variable is unset."""
+    """Return the options that a text sets by flags and variables.
+
+    Flags take precedence; empty variables are ignored.
+    """
     flags, from_variables = dict[str, FileSetting](), dict[str, FileSetting]()
     variables: dict[str, str] = {}
     for statement in statements_in(source.text):
@@ -78,7 +81,8 @@ def read_statements(source: Source) -> dict[str, FileSetting]:
         if key.startswith("-"):
             flags[option_name(key)] = setting
             continue
-        if "$" not in statement.value:  # references to references could grow without bounds
+        # Only literal values are substituted, because nested references could grow without limit.
+        if "$" not in statement.value:
             variables[key] = value
         if key.startswith("ETCD_"):
             from_variables[option_name(key)] = setting
@@ -88,7 +92,8 @@ def read_statements(source: Source) -> dict[str, FileSetting]:
 def read_compose_file(source: Source) -> Iterator[FileSettings]:
     """Yield the options of each service that runs etcd. Raises ConfigError.
 
-    None is certain, because an image's entry point, an override file or ``env_file`` may change it.
+    All options are marked as uncertain, because an image's entry point, an override file or ``env_file`` may
+    change them.
     """
     document = read_yaml(source, "etcd").settings()
     lines = source.text.split("\n")
@@ -124,7 +129,11 @@ def _container_flags(service: FileSettings, lines: list[str]) -> Iterator[FileSe
 
 
 def with_options(text: str, change: Callable[[str, str], str]) -> str:
-    """Return a file with other values. change: takes an option's name and value, and returns its new value."""
+    """Return a file's text with its option values rewritten.
+
+    Args:
+        change: Takes an option's name and value, and returns the new value.
+    """
 
     def new_value(statement: OptionStatement) -> str:
         if statement.key.isupper() and not statement.key.startswith("ETCD_"):
@@ -137,13 +146,13 @@ def with_options(text: str, change: Callable[[str, str], str]) -> str:
 
 
 def with_option(text: str, name: str, value: str) -> str:
-    """Return a file in which an option has a value wherever it is stated."""
+    """Return a file's text with every occurrence of the option ``name`` set to ``value``."""
     return with_options(text, lambda option, old: value if option == name else old)
 
 
 def _keys_in(text: str) -> Iterator[OptionStatement]:
     for match in _KEY_AND_VALUE.finditer(text):
-        value = match[2].removesuffix(",")  # in JSON
+        value = match[2].removesuffix(",")  # In JSON, a comma follows the value.
         yield OptionStatement(match[1], value, 0, (match.start(2), match.start(2) + len(value)))
 
 

@@ -17,7 +17,7 @@ from outlast.config.importers.base import shown
 from outlast.plugins._deployment.formats.conf import INCLUDES
 
 REPLICATION: Final = "replication"
-"""In place of a database: a connection for physical replication."""
+"""The keyword in the database field that stands for a physical replication connection."""
 PASSWORD_METHODS: Final = ("trust", "scram-sha-256", "md5", "password")
 """The methods that admit a client who has only a password."""
 TYPES: Final = ("local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc")
@@ -45,7 +45,7 @@ _SINCE: Final = {
     **dict.fromkeys(INCLUDES, 16),
     "oauth": 18,
 }
-"""The first version that knows each word."""
+"""The first PostgreSQL major version that supports each keyword."""
 _PATTERNS_SINCE: Final = 16
 _TOKEN: Final = re.compile(r'[ \t\r\n,]*((?:"[^"]*"?|[^ \t\r\n,#"])+)(,?)')
 _QUOTED: Final = re.compile(r'"((?:[^"]|"")*)"?')
@@ -53,10 +53,10 @@ _EMBEDDED: Final = re.compile(
     r"""(?<=")host\w*[ \t][^"\n]*|(?<=')host\w*[ \t][^'\n]*"""
     r"""|\bhost\w*[ \t](?:(?!, ?["']?(?:host|local)\w* )[^\]\n])*"""
 )
-"""What may be a rule: in quotes, or up to the end of its line or of its item in brackets."""
+"""Matches a possible rule inside other text: a quoted string, or text up to the end of the line or list item."""
 _KEYWORD: Final = re.compile(r"(all|replication|same(user|role|group)|[+@].*)")
 _REPEATS_MAX: Final = 3
-"""In a regular expression that is evaluated. More could take too long."""
+"""The most quantifiers in a rule's regular expression that Outlast evaluates. More could take too long."""
 
 IpAddress = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
@@ -69,13 +69,14 @@ class _Token(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class HbaRule:
-    """A rule. Its ``covers`` methods return None if only the running server can tell.
+    """A rule of pg_hba.conf. The ``covers`` methods return None if only the running server can decide.
 
     Attributes:
-        databases: A name keeps its quotes only if it would be a keyword without them. So does one in ``users``.
+        databases: The database names. Here and in ``users``, a name keeps its quotes only if it would have a
+            special meaning without them.
         address: A network, a keyword or a host name, or "" for a local rule.
-        options: Each as ``name=value``.
-        written_address: The network's address before its mask was applied, which often is that of one host.
+        options: The authentication options, each as ``name=value``.
+        written_address: The address as written, before the mask was applied. It is often one host's address.
     """
 
     kind: str
@@ -94,18 +95,21 @@ class HbaRule:
 
     @property
     def is_local(self) -> bool:
-        """Whether it matches only connections from the server's own host."""
+        """Whether the rule matches only connections from the server's own host."""
         if isinstance(self.address, str):
             return self.address.lower() in ("", "samehost", "localhost", "localhost.localdomain")
         return self.address.is_loopback
 
     @property
     def name_files(self) -> list[str]:
-        """The files from which it reads names."""
+        """The files from which the rule reads database or user names, with the ``@file`` syntax."""
         return [name[1:] for name in (*self.databases, *self.users) if _is_file(name)]
 
     def covers_login(self, database: str, user: str) -> bool | None:
-        """Return whether it applies to a database, or ``REPLICATION``, and a user. "" is one that is not known."""
+        """Return whether the rule applies to a database (or ``REPLICATION``) and a user.
+
+        Pass "" for an unknown name.
+        """
         has_database = _any_of(_is_database(name, database, user) for name in self.databases)
         if has_database is False:
             return False
@@ -113,7 +117,7 @@ class HbaRule:
         return has_database if has_user else has_user
 
     def covers_address(self, address: str) -> bool | None:
-        """Return whether it applies to a client's IP address, or to all addresses of a network."""
+        """Return whether the rule applies to a client's IP address, or to all addresses of a network."""
         if self.kind == "local":
             return False
         if isinstance(self.address, str):
@@ -158,7 +162,8 @@ def _is_name(name: str, wanted: str) -> bool | None:
         return None
     if not name.startswith("/"):
         return wanted == name.strip('"')
-    # Only what PostgreSQL and Python read alike, and no repeated group.
+    # Evaluate only the syntax that PostgreSQL and Python interpret alike, and no repeated groups, which can
+    # be slow.
     is_plain = re.fullmatch(r"(?:[\w^$.|()\[\]{},*+?-]|\\[dw.])*", name[1:]) and "[[" not in name
     if not is_plain or re.search(r"\)[*+{]|\(\?", name) or len(re.findall("[*+?{]", name)) > _REPEATS_MAX:
         return None
@@ -183,7 +188,7 @@ def _quoted(text: str) -> str:
 
 
 def hba_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield each line that is neither blank nor a comment, joined with its continuations, after its number."""
+    """Yield the number and text of each line that is neither blank nor a comment, with continuation lines joined."""
     parts: list[str] = []
     for number, line in enumerate([*text.split("\n"), ""], start=1):
         content = line.rstrip("\r")
@@ -251,7 +256,7 @@ def _read_rule(fields: list[list[_Token]], version: int | None) -> HbaRule:
 
 
 def embedded_rules(code: str) -> list[HbaRule]:
-    """Return the rules for TCP in any text without comments, such as Patroni's lists or a script that adds rules."""
+    """Return the TCP rules embedded in other text, such as Patroni's lists or a script. Remove comments first."""
     return list(filter(None, map(_embedded_rule, _EMBEDDED.findall(code))))
 
 
@@ -314,7 +319,8 @@ def _address(fields: list[list[_Token]]) -> tuple[Network | str, IpAddress | Non
     elif (mask := _ip(_single(fields, "netmask"))) is not None and mask.version == address.version:
         length = int(mask).bit_count()
         if int(mask) != (1 << width) - (1 << (width - length)):
-            return f"{address} {mask}", None  # valid, but no network describes it
+            # A non-contiguous mask is valid, but cannot be expressed as a network.
+            return f"{address} {mask}", None
     else:
         length = -1
     if not 0 <= length <= width:
@@ -331,7 +337,10 @@ def _check_method(kind: str, method: str, version: int | None) -> None:
 
 
 def _check_options(kind: str, method: str, options: tuple[str, ...], version: int | None) -> None:
-    """An option may be part of a password that lacks its quotes, so a message names only the known ones."""
+    """Raise ValueError if a rule's authentication options are invalid.
+
+    The message names only known options, because an unknown one may be part of an unquoted password.
+    """
     values: dict[str, str] = {}
     allowed = _METHOD_OPTIONS[method] + ("|clientcert|clientname" if kind == "hostssl" else "")
     for name, equals, value in (option.partition("=") for option in options):

@@ -26,8 +26,9 @@ def insert_rule(before: FileSetting, rule: HbaRule) -> Edit:
 
 
 def repair_rule(line: FileSetting, version: int | None) -> Edit | None:
-    """Return the edit after which PostgreSQL loads a line, if its meaning is beyond doubt."""
-    # With the method cert, clientcert=1 also checked the name, as only verify-full does now.
+    """Return the edit that makes a rejected line valid, or None unless the intended meaning is clear."""
+    # With the method cert, the old clientcert=1 also checked the name, so its equivalent there is
+    # verify-full.
     repairs = [
         (r'\bclientcert=(1\b|"1")', "clientcert=verify-ca"),
         (r'\bclientcert=(1\b|"1"|verify-ca\b)', "clientcert=verify-full"),

@@ -16,7 +16,7 @@ from typing import Final
 from outlast.config.importers.base import Source
 
 _LINE_MAX: Final = 1024
-"""keepalived's buffer for a line. It also limits what a definition can expand to."""
+"""The size of keepalived's line buffer, in characters. It also limits the expansion of a definition."""
 _FILES_MAX: Final = 100
 _PARAMETER_DEPTH_MAX: Final = 3
 _CODE: Final = re.compile(r'(?:[^#!"\\]|\\.?|"(?:[^"\\]|\\.?)*+"?)*+')
@@ -29,13 +29,13 @@ _INCLUDE: Final = re.compile(r"include[rmwba]?\s+(.+)")
 
 @dataclass(eq=False, slots=True)
 class KeepalivedStatement:
-    """A keyword with its arguments, and the statements of its block. The file itself is one without words.
+    """A keyword with its arguments, and the statements of its block. The whole file is a statement without words.
 
     Attributes:
-        words: Without their quotes.
+        words: The keyword and its arguments, without quotes.
         brace_line: The line of its ``{``, or 0 if it has no block.
         end_line: The line of its ``}``, or 0 if it has none in the same file.
-        is_complete: False if its block may hold more or other statements than the parser could tell.
+        is_complete: False if the parser could not determine all the statements of the block.
     """
 
     words: tuple[str, ...]
@@ -48,26 +48,26 @@ class KeepalivedStatement:
 
     @property
     def keyword(self) -> str:
-        """Its first word."""
+        """The statement's first word."""
         return self.words[0]
 
     @property
     def argument(self) -> str:
-        """Its second word, or ""."""
+        """The statement's second word, or ""."""
         return "".join(self.words[1:2])
 
     def all(self, keyword: str) -> list[KeepalivedStatement]:
-        """Return the statements of its block that have a keyword."""
+        """Return the statements in this block that start with ``keyword``."""
         return [statement for statement in self.block if statement.keyword == keyword]
 
     def inside(self, keyword: str) -> list[KeepalivedStatement]:
-        """Return the statements of all its inner blocks that have a keyword."""
+        """Return the statements inside all the child blocks that start with ``keyword``."""
         return [statement for inner in self.all(keyword) for statement in inner.block]
 
 
 @dataclass(frozen=True, slots=True)
 class KeepalivedFile:
-    """A parsed configuration. paths: the main file and those that it includes."""
+    """A parsed keepalived configuration. ``paths`` lists the main file and the included files."""
 
     root: KeepalivedStatement
     paths: list[str]
@@ -84,7 +84,8 @@ def parse_keepalived(
     """
     parser = _KeepalivedParser(paths, read, host_id, [KeepalivedStatement((), read(path).file, 1)])
     parser.add_file(path)
-    if host_id not in parser.named_hosts:  # the host may be known under another name
+    # No condition names this host, so keepalived may know the host by another name.
+    if host_id not in parser.named_hosts:
         for block in parser.conditional_blocks:
             block.is_complete = False
     return KeepalivedFile(parser.open_blocks[0], parser.read_paths)
@@ -147,7 +148,7 @@ class _KeepalivedParser:
                 self.add_file(path)
 
     def _add_line(self, line: str, file: str, number: int) -> None:
-        """A brace ends a statement, as the end of the line does."""
+        """Add the statements of a line. A brace ends a statement, as the end of the line does."""
         words: list[str] = []
         for quoted, brace, plain in _TOKEN.findall(line):
             if not brace:
@@ -168,7 +169,8 @@ class _KeepalivedParser:
 
     def _open_block(self, file: str, number: int) -> None:
         siblings = self.open_blocks[-1].block
-        if not siblings or siblings[-1].brace_line:  # its keyword was on a line that was left out
+        # The block's keyword was on a line that the parser skipped.
+        if not siblings or siblings[-1].brace_line:
             self.open_blocks[-1].is_complete = False
             siblings.append(KeepalivedStatement(("",), file, number))
         siblings[-1].brace_line = number
@@ -176,7 +178,7 @@ class _KeepalivedParser:
 
 
 def _code_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the numbered lines without comments. Of a definition of several lines, only the first is yielded."""
+    """Yield the numbered lines without comments. A multi-line definition yields only its first line."""
     is_continued = False
     for number, written in enumerate(text.split("\n"), start=1):
         line = _without_comment(written).strip()
@@ -200,7 +202,11 @@ def with_argument(text: str, line: int, keyword: str, value: str) -> str:
 
 
 def with_first_statement(text: str, owner: KeepalivedStatement, statement: str) -> str:
-    """Return the text with a statement at the start of a block, unless more follows the brace on its line."""
+    """Return the text with a statement inserted at the start of a block.
+
+    The text is unchanged if the block is empty, or if its first statement is on the line of the opening
+    brace.
+    """
     lines = text.split("\n")
     if not owner.block or owner.block[0].line == owner.brace_line:
         return text

@@ -1,6 +1,7 @@
 """Reads Kubernetes resources from YAML or JSON as kubectl does, and sets values in their text.
 
-So ``on`` and ``no`` are booleans, a date is text, an anchor may be defined again, and the last of repeated keys counts.
+As in kubectl, ``on`` and ``no`` are booleans, a date is a string, an anchor may be redefined, and the last
+duplicate key wins.
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from outlast.plugins._deployment.formats.yaml_editing import with_values
 from outlast.plugins.postgres.editing.editor import NotEditableError
 
 MANIFEST_BYTES_MAX: Final = 64 << 20
-"""A rendered chart includes the definitions of its resources, which take several megabytes."""
+"""The size limit for a manifest, in bytes. It is large because a rendered chart's CRDs take several megabytes."""
 _VALUES_MAX: Final = 500_000
-"""In one document, with its aliases expanded."""
+"""The most values that one document may have once its aliases are expanded."""
 _DEPTH_MAX: Final = 100
 _SEPARATOR: Final = re.compile(r"^(?=---(?:\s|$))", re.MULTILINE)
 _DEFINITION: Final = re.compile(r"""^kind:[ \t]*["']?CustomResourceDefinition\b""", re.MULTILINE)
@@ -42,7 +43,7 @@ _FRACTION: Final = re.compile(r"[-+]?([0-9]{1,30}\.[0-9]*|\.[0-9]+)([eE][-+]?[0-
 
 @dataclass(frozen=True, slots=True)
 class _Located:
-    """A value with its line, and those of its entries. size: how many values it holds."""
+    """A parsed value with its line number and its child entries. ``size`` counts the value and all nested values."""
 
     value: Any
     line: int
@@ -52,7 +53,12 @@ class _Located:
 
 @dataclass(frozen=True, slots=True)
 class ManifestDocument:
-    """The text between two ``---``. start: its offset in the file's text. line: its first line in the file."""
+    """One YAML document of a file: the text between two ``---`` separators.
+
+    Attributes:
+        start: The document's offset in the file's text.
+        line: The number of the document's first line in the file.
+    """
 
     file: str
     text: str
@@ -65,7 +71,7 @@ class ManifestResource:
     """A Kubernetes resource in a file.
 
     Attributes:
-        prefix: Its path in the document, which is empty unless it is an item of a list.
+        prefix: The resource's path in the document. It is empty unless the resource is an item of a list.
     """
 
     document: ManifestDocument
@@ -74,32 +80,35 @@ class ManifestResource:
 
     @property
     def data(self) -> dict[str, Any]:
-        """Its content as JSON. An alias shares its anchor's object, so copy it through JSON before a change."""
+        """The resource's content as JSON data.
+
+        YAML aliases share objects, so copy it through JSON before changing it.
+        """
         return dict(self._root.value)
 
     @property
     def file(self) -> str:
-        """The name of its file."""
+        """The name of the resource's file."""
         return self.document.file
 
     @cached_property
     def group(self) -> str:
-        """Its API group, such as ``postgresql.cnpg.io``, or "" for the core group."""
+        """The resource's API group, such as ``postgresql.cnpg.io``, or "" for the core group."""
         return self._text("apiVersion").rpartition("/")[0]
 
     @cached_property
     def kind(self) -> str:
-        """Its kind, such as ``Cluster``."""
+        """The resource's kind, such as ``Cluster``."""
         return self._text("kind")
 
     @cached_property
     def name(self) -> str:
-        """Its name, or ""."""
+        """The resource's name, or ""."""
         return self._text("metadata", "name")
 
     @cached_property
     def namespace(self) -> str:
-        """Its namespace, or "" if it states none."""
+        """The resource's namespace, or "" if the manifest does not set one."""
         return self._text("metadata", "namespace")
 
     def get(self, *path: str | int) -> Any:
@@ -108,7 +117,7 @@ class ManifestResource:
         return located.value if is_found else None
 
     def line_of(self, *path: str | int) -> int:
-        """Return the line of a key in the file. A missing key has the line of its closest section."""
+        """Return the line number of a key. For a missing key, return the line of its closest existing parent."""
         return self._closest(path)[0].line
 
     def _text(self, *path: str) -> str:
@@ -172,7 +181,8 @@ def _parse(document: ManifestDocument) -> _Located | None:
             if isinstance(event, yaml.DocumentStartEvent)
         ]
     except yaml.MarkedYAMLError as error:
-        # A key without a colon, or an open quote, is noticed only later.
+        # The parser detects a missing colon or an unclosed quote only later, so report the line where the
+        # token starts.
         starts_earlier = error.context in ("while scanning a simple key", "while scanning a quoted scalar")
         line = document.line + (error.context_mark if starts_earlier else error.problem_mark).line
         raise ConfigError(f"invalid YAML: {error.problem}", file=document.file, line=line) from None
@@ -183,7 +193,7 @@ def _parse(document: ManifestDocument) -> _Located | None:
 
 
 def _as_yaml(text: str) -> str:
-    """JSON escapes a character such as an emoji as a pair of surrogates, which YAML does not allow."""
+    """Make JSON text valid YAML by decoding escaped surrogate pairs, such as emoji, which YAML does not allow."""
     text = text.removeprefix("\ufeff")
     if not text.lstrip().startswith(("{", "[")):
         return text
@@ -258,10 +268,11 @@ def with_resource_values(text: str, resource: ManifestResource, values: Mapping[
 
     Args:
         text: The text from which the resource was read.
-        values: By their path in the resource. Missing sections are added.
+        values: The new values, by their path in the resource. Missing sections are added.
 
     Raises:
-        NotEditableError: A value cannot be set in place, or not without changing another one through an alias.
+        NotEditableError: A value cannot be set in place, or not without changing another one through an
+            alias.
     """
     document = resource.document
     if not text.startswith(document.text, document.start):

@@ -17,7 +17,10 @@ _VALUE: Final = (
     r"""(?:\\?"(?!-)(?P<double>(?:[^"\\]|\\\r?\n)*+)\\?"|'(?!-)(?P<single>[^']*+)'"""
     r"""|(?P<bare>(?!--)(?:,[\s\\]*+(?=[\w.=-]++://)|[^\s"'\\])*+))"""
 )
-"""A list of URLs may go on in the next line. A quoted value that starts with a dash is a list of flags."""
+"""Matches an option's value. A list of URLs may continue on the next line.
+
+A quoted string that starts with a dash is not matched, because it is a list of further flags.
+"""
 _STATEMENT: Final = re.compile(
     r"^[ \t]*[#;].*|(?<=[ \t])#.*"
     r"|(?:(?<![\w${])(?P<variable>[A-Z][A-Z0-9_]*+)(?: ++= *|=)"
@@ -32,9 +35,9 @@ class OptionStatement:
     """A place in a text that gives an option a value.
 
     Attributes:
-        key: As it is written, such as ``--name`` or ``ETCD_NAME``.
+        key: The option's name as it is written, such as ``--name`` or ``ETCD_NAME``.
         span: Where the value is in the text, without its quotes.
-        is_bare_flag: Whether it is a switch without a value.
+        is_bare_flag: Whether the option is a boolean flag without a value.
     """
 
     key: str
@@ -72,7 +75,11 @@ def with_statements(
 
 
 def parse_flags(arguments: Sequence[str], switches: Collection[str] = ()) -> list[tuple[str, str]]:
-    """Return the name and the value of each flag. switches: those that never take the next argument."""
+    """Return the name and the value of each flag.
+
+    Args:
+        switches: The names of the boolean flags, which never take the next argument as their value.
+    """
     flags = []
     for argument, following in zip(arguments, [*arguments[1:], "-"], strict=False):
         if flag := _FLAG.fullmatch(argument):

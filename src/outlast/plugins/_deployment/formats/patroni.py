@@ -18,7 +18,7 @@ from outlast.plugins._deployment.formats.settings import FileSetting, FileSettin
 from outlast.plugins._deployment.formats.yaml import read_yaml, settings_of
 
 DCS_SECTIONS: Final = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
-"""Patroni uses the first of these that its configuration has."""
+"""The sections that can configure a DCS. Patroni uses the first of these that its configuration has."""
 LOGIN_KEYS: Final = (
     "username password sslmode sslcert sslkey sslpassword sslrootcert sslcrl sslcrldir gssencmode "
     "channel_binding sslnegotiation"
@@ -52,7 +52,7 @@ _VARIABLE_KEYS: Final = (
     ("exhibitor", "exhibitor", _DCS_KEYS),
     ("zookeeper", "zookeeper", _DCS_KEYS),
 )
-"""The start of some variables' names, the section that they set, and its keys."""
+"""The ``PATRONI_*`` variables, as tuples of a name prefix, the section that they set, and that section's keys."""
 VARIABLE_SETTINGS: Final = {
     "_".join(filter(None, ("patroni", prefix, key))).upper(): f"{section}.{key}".lstrip(".")
     for prefix, section, keys in _VARIABLE_KEYS
@@ -73,7 +73,7 @@ _REAL: Final = re.compile(r"[-+]?[0-9]{0,20}\.?[0-9]{1,20}([eE][-+]?[0-9]{1,2})?
 
 
 def parse_bool(value: object) -> bool | None:
-    """Return a switch, or None if Patroni does not take the value for one."""
+    """Return a value as a boolean, or None if Patroni does not accept it as a boolean."""
     word = str(value).lower()
     if word in ("on", "true", "yes", "1"):
         return True
@@ -81,7 +81,7 @@ def parse_bool(value: object) -> bool | None:
 
 
 def parse_int(value: object, base_unit: str = "") -> int | None:
-    """Return a number in PostgreSQL's notation, or None. Only a setting with a base unit may have a unit."""
+    """Parse an integer in PostgreSQL's notation, or return None. A unit suffix is allowed only with ``base_unit``."""
     text = str(value).strip()
     number, rest = math.nan, text
     for pattern, base in _INTEGERS:
@@ -114,17 +114,17 @@ def split_address(address: str, default_port: int | None) -> tuple[str, int | No
 
 
 def variable_settings(variables: Mapping[str, str]) -> Iterator[FileSetting]:
-    """Yield variables whose files are not known."""
+    """Yield environment variables as settings that have no file or line."""
     for name, value in variables.items():
         yield FileSetting("environment", "", None, (name,), value)
 
 
 def read_local_settings(sources: Sequence[Source], variables: Iterable[FileSetting] = ()) -> FileSettings:
-    """Return a node's own settings. The root's value is the whole document. Raises ConfigError.
+    """Return a node's local settings. ``root.value`` holds the whole document. Raises ConfigError.
 
     Args:
-        sources: Its file, or the files of its directory in the order of their names.
-        variables: Its environment, which overrides the files.
+        sources: The node's file, or the files of its configuration directory sorted by name.
+        variables: The node's environment variables, which override the files.
     """
     files = [read_yaml(source, "patroni") for source in sources]
     document = merge_documents(file.data for file in files)
@@ -142,7 +142,7 @@ def read_local_settings(sources: Sequence[Source], variables: Iterable[FileSetti
 
 
 def merge_documents(documents: Iterable[Mapping[Any, Any]]) -> dict[Any, Any]:
-    """Return the files of a directory as one. Sections are merged, and an empty value removes its key."""
+    """Merge the files of a configuration directory. Sections are merged recursively, and a null removes its key."""
     return reduce(_patched, documents, {})
 
 

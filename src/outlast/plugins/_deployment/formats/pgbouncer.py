@@ -25,9 +25,11 @@ _OPTION: Final = re.compile(r"(?<!\S)([^\s=]++)\s*+=\s*+(?:'((?:[^']|'')*+)'|(\S
 
 
 class PgbouncerLine(NamedTuple):
-    """A line that is not a comment. name: a key, ``HEADER``, ``INCLUDE``, or "" if the line does not parse.
+    """A line of pgbouncer.ini that is not a comment.
 
-    The value of a line that does not parse is its text.
+    Attributes:
+        name: The key, ``HEADER``, ``INCLUDE``, or "" if the line does not parse.
+        value: The value, or the whole text of a line that does not parse.
     """
 
     section: str
@@ -38,7 +40,7 @@ class PgbouncerLine(NamedTuple):
 
     @property
     def is_setting(self) -> bool:
-        """Whether it gives a key a value."""
+        """Whether the line is a ``key = value`` setting."""
         return self.name not in ("", HEADER, INCLUDE)
 
 
@@ -48,7 +50,8 @@ class PgbouncerFile:
 
     Attributes:
         file: The name of the main file.
-        lines: In the order in which PgBouncer reads them. The only includes among them are those not found.
+        lines: The lines in the order in which PgBouncer reads them. An include directive appears only if it
+            was not followed.
         paths: The main file and those that it includes.
     """
 
@@ -64,7 +67,7 @@ class PgbouncerReader:
     section: str = ""
 
     def lines(self, source: Source) -> Iterator[PgbouncerLine]:
-        """Yield a file's lines. Read an included file when its ``INCLUDE`` is yielded."""
+        """Yield a file's lines. The caller must read an included file as soon as its ``INCLUDE`` line is yielded."""
         for number, written in enumerate(source.text.split("\n"), start=1):
             text = written.strip()
             if header := _HEADER.fullmatch(text):
@@ -81,9 +84,13 @@ class PgbouncerReader:
 
 
 def parse_pgbouncer(path: str, read: Callable[[str], Source | None]) -> PgbouncerFile:
-    """Return a configuration with the files that it includes. read: returns None for a missing file.
+    """Return a configuration with the files that it includes.
 
-    PgBouncer looks for a relative path in its working directory, which is taken to be that of the main file.
+    PgBouncer resolves a relative path in its working directory, which is assumed to be the main file's
+    directory.
+
+    Args:
+        read: Returns the file at a path, or None if the file is missing.
     """
     main = read(path) or Source("", "")
     parsed, reader = PgbouncerFile(main.file, paths=[path]), PgbouncerReader()
@@ -164,5 +171,5 @@ def auth_file_entries(text: str) -> dict[str, str]:
 
 
 def secret_form(secret: str) -> str:
-    """Return how a hash in an ``auth_file`` begins, or "" for a plain password."""
+    """Return the prefix of a hash in an ``auth_file`` (``md5`` or ``SCRAM-``), or "" for a plaintext password."""
     return "".join(re.findall(r"^(?:md5|SCRAM-)", secret))

@@ -15,18 +15,18 @@ from outlast.plugins._deployment.formats.yaml_editing import with_values
 Edit = Callable[[str], str]
 """Returns a file's corrected text. Raises NotEditableError."""
 MANIFEST: Final = "manifest"
-"""The kind of a setting in a Kubernetes resource. Its path starts at that resource."""
+"""The ``kind`` of a setting in a Kubernetes resource. Such a setting's path is relative to the resource."""
 YAML_KINDS: Final = ("patroni", "patronictl", "vip-manager")
 _SWITCHES: Final = {"true": "on", "yes": "on", "false": "off", "no": "off"}
 
 
 @dataclass(frozen=True, slots=True)
 class FileSetting:
-    """A setting in a user's file. A missing one has no value, and the line of its section.
+    """A setting in a user's file. A missing setting has the value None and the line of its section.
 
     Attributes:
-        kind: The format of its file.
-        is_certain: False if something that the review cannot read may override it.
+        kind: The format of the file.
+        is_certain: False if something that the review cannot read may override the setting.
     """
 
     kind: str
@@ -41,40 +41,40 @@ class FileSetting:
 
     @property
     def key(self) -> str:
-        """Its dotted name, without the indexes of lists."""
+        """The setting's dotted name, without the indexes of lists."""
         return ".".join(part for part in self.path if isinstance(part, str))
 
     @property
     def text(self) -> str:
-        """Its value as text."""
+        """The setting's value as text."""
         return str(self.value) if self else ""
 
     @property
     def word(self) -> str:
-        """Its value in lower case, with one spelling for switches."""
+        """The value in lower case, with booleans normalised to ``on`` and ``off``."""
         return _SWITCHES.get(self.text.lower(), self.text.lower())
 
     @property
     def is_on(self) -> bool:
-        """Whether it is a switch that is on."""
+        """Whether the value is a boolean that is true."""
         return self.word in ("on", "1")
 
     def number(self, default: int) -> int:
-        """Return its value if that is an integer."""
+        """Return the value as an integer, or ``default`` if it is not an integer."""
         return int(self.text) if re.fullmatch(r"-?[0-9]{1,18}", self.text) else default
 
     def set_to(self, value: Any) -> Edit:
-        """Return the edit that gives it a value."""
+        """Return the edit that sets this setting to ``value``."""
         if self.kind == MANIFEST:
             return ResourceEdit(self, value)
         if self.kind in YAML_KINDS:
             return lambda text: with_values(text, {self.path: value})
-        if self.kind == "environment":  # in a unit, a Compose file or a file of variables
+        if self.kind == "environment":  # The variable is in a unit, a Compose file or an environment file.
             return self.substitute(rf"(?<=[=:\s\"']){re.escape(self.text)}(?![^\s\"',}}])", str(value))
         return lambda text: with_assignment(text, str(self.path[-1]), value, self.kind)
 
     def substitute(self, pattern: str, new: str) -> Edit:
-        """Return the edit that replaces the first match on its line."""
+        """Return the edit that replaces the first match of ``pattern`` on the setting's line."""
 
         def edit(text: str) -> str:
             lines, index = text.split("\n"), (self.line or 1) - 1
@@ -84,7 +84,7 @@ class FileSetting:
         return edit
 
     def renamed(self, name: str) -> Edit:
-        """Return the edit that corrects its key."""
+        """Return the edit that renames the setting's key to ``name``."""
         return self.substitute(rf"(?i)\b{re.escape(str(self.path[-1]))}\b", name)
 
 
@@ -105,7 +105,7 @@ class ResourceEdit:
 
 @dataclass(eq=False, slots=True)
 class FileSettings:
-    """The settings of a file or a section, by dotted key. host: where the file is, or "" if that is unknown."""
+    """The settings of a file or a section, by dotted key. ``host`` is the file's host, or "" if that is unknown."""
 
     root: FileSetting
     entries: dict[str, FileSetting] = field(default_factory=dict)
@@ -119,7 +119,7 @@ class FileSettings:
         return replace(parent, path=(*parent.path, name), value=None)
 
     def below(self, key: str) -> FileSettings:
-        """Return a section."""
+        """Return the settings in the section ``key``, with keys relative to that section."""
         inner = {
             name[len(key) + 1 :]: setting
             for name, setting in self.entries.items()

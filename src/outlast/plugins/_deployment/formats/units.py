@@ -28,7 +28,10 @@ _SECTIONS: Final = {
     ),
     "Install": re.compile(r"WantedBy|RequiredBy|Alias|Also|DefaultInstance"),
 }
-"""The directives that belong in each section. StartLimitBurst and StartLimitInterval work in the first two."""
+"""The directives that belong in each section.
+
+StartLimitBurst and StartLimitInterval are omitted, because they work in both [Unit] and [Service].
+"""
 _QUOTED: Final = r"""(?s:'([^']*)'|"((?:[^"\\]|\\.)*)")"""
 _VARIABLE: Final = rf"(?ms)^[ \t]*(\w+)[ \t]*=[ \t]*((?:{_QUOTED}[ \t]*)*)((?:[^\\\n]|\\.)*)"
 """An assignment in an EnvironmentFile. Unlike in a shell, quotes count only at the start of the value."""
@@ -56,10 +59,10 @@ class Unit:
     """A service, with its drop-ins.
 
     Attributes:
-        name: Without ``.service``.
-        directives: By key. The key that was assigned last comes last.
+        name: The unit's name without ``.service``.
+        directives: The assignments of each key. The keys are ordered by their last assignment.
         misplaced: The directives that systemd ignores, because they are in the wrong section.
-        paths: Its file and its drop-ins.
+        paths: The unit file and its drop-ins.
     """
 
     name: str
@@ -69,7 +72,7 @@ class Unit:
 
     @property
     def names(self) -> set[str]:
-        """Its name and its aliases."""
+        """The unit's name and its aliases."""
         return {self.name, *self.related("Alias")}
 
     def all(self, *keys: str) -> list[str]:
@@ -77,11 +80,14 @@ class Unit:
         return [directive.value for key in keys for directive in self.directives.get(key, ())]
 
     def get(self, key: str, default: str = "") -> str:
-        """Return the value that counts."""
+        """Return the last value of a directive, which is the one in effect, or ``default``."""
         return [default, *self.all(key)][-1]
 
     def lists_status(self, key: str, status: int | None) -> bool:
-        """Return whether a list of exit statuses has one. -n stands for signal n, which a list gives by its name."""
+        """Return whether the exit status list ``key`` contains ``status``.
+
+        A status of -n means signal n, which appears in the list by its name.
+        """
         spellings = {str(status)}
         for known in signal.Signals:
             if -known.value == status:
@@ -94,7 +100,7 @@ class Unit:
         return stated[-1] if stated else None
 
     def is_on(self, key: str) -> bool:
-        """Return a switch."""
+        """Return whether a boolean directive is true."""
         return self.get(key).lower() in ("1", "yes", "true", "on")
 
     def related(self, *keys: str) -> list[str]:
@@ -103,18 +109,22 @@ class Unit:
         return [name.removesuffix(".service") for name in names if name.endswith(".service")]
 
     def seconds(self, *keys: str, default: float) -> float:
-        """Return the last of some time spans; 0 for infinity."""
+        """Return in seconds the last time span that is assigned to any of the ``keys``. ``infinity`` gives 0."""
         if not (stated := self.last(*keys)):
             return default
         parts = re.findall(r"(\d+(?:\.\d+)?) *([a-z]*)", stated[1].value)
         return sum(float(number) * _SECONDS.get(suffix, 1) for number, suffix in parts)
 
     def environment(self, read: Callable[[str], str]) -> dict[str, str]:
-        """Return its variables. read: returns a file's text, or "" if it is missing."""
+        """Return the unit's environment variables.
+
+        Args:
+            read: Returns a file's text, or "" if the file is missing.
+        """
         return {name: assigned.value for name, assigned in self.variables(read).items()}
 
     def variables(self, read: Callable[[str], str]) -> dict[str, Directive]:
-        """Return its variables, each with the line that sets it."""
+        """Return the unit's variables, each with the line that sets it."""
         variables = {}
         for directive in self.directives.get("Environment", ()):
             for name, _, value in (word.partition("=") for word in split(directive.value)):
@@ -184,7 +194,11 @@ def is_masked(name: str, paths: Collection[str], read: Callable[[str], str]) -> 
 
 
 def real_name(name: str, paths: Collection[str], read: Callable[[str], str]) -> str:
-    """Return the service of which a name is an alias, or else that name. A copy turns an alias's link into a file."""
+    """Return the real name of a service if ``name`` is an alias, or else ``name`` itself.
+
+    Aliases are found through ``Alias=`` lines, because copying a host's files turns an alias's symlink into a
+    file.
+    """
     declared = re.compile(rf"(?m)^[ \t]*Alias\s*=(.*\s)?{re.escape(name)}\.service\b")
     main = next((path for path in _places(name) if path in paths), None)
     if main is not None and not declared.search(read(main)):
@@ -197,7 +211,11 @@ def real_name(name: str, paths: Collection[str], read: Callable[[str], str]) -> 
 
 
 def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostname: str) -> Unit | None:
-    """Return a service, or None if it is missing or masked. paths: all files of the host that may be units."""
+    """Return a service, or None if it is missing or masked.
+
+    Args:
+        paths: All files of the host that may be units.
+    """
     prefix, _, instance = name.partition("@")
     known, places = set(paths), _places(name)
     main = next((path for path in places if path in known), None)

@@ -1,6 +1,6 @@
 """Parses YAML 1.1 as Patroni does, which is with PyYAML's ``safe_load``. ``yaml_editing.py`` is the editor.
 
-So ``off`` and ``no`` are false, the last of repeated keys counts, and an unknown tag is an error.
+As in Patroni, ``off`` and ``no`` are false, the last duplicate key wins, and an unknown tag is an error.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from outlast.plugins._deployment.formats.settings import FileSetting, FileSettin
 _MERGE_TAG: Final = "tag:yaml.org,2002:merge"
 _INTEGER_BITS_MAX: Final = 4096
 _DEPTH_MAX: Final = 500
-"""Only aliases can exceed this, because PyYAML reaches Python's recursion limit first."""
+"""The maximum nesting depth. Only aliases can exceed it, because PyYAML hits Python's recursion limit first."""
 _QUOTED_WORD: Final = re.compile(r"""(?:(?<=alias)|(?<=anchor)|(?<=handle)) ['"].*""")
-"""Where PyYAML's messages repeat a part of the text, which may be a password."""
+"""Matches the part of a PyYAML error message that quotes the input. It is removed because it may be a password."""
 _LIBYAML_IS_LENIENT: Final = re.compile(r"""[\t?!]|["'\]}]#|[|>][-+\d]*#|.\ufeff""", re.DOTALL)
 """Text that libyaml may accept although PyYAML's own scanner, which Patroni uses, does not."""
 _FAILURES: Final = (yaml.YAMLError, ValueError, LookupError, AttributeError, TypeError, RecursionError)
-"""A value that does not fit its type, such as the date 2025-13-01, raises one of Python's own errors."""
+"""The errors that loading can raise. An invalid value, such as the date 2025-13-01, raises a built-in error."""
 
 
 class YamlLimitError(ConfigError):
@@ -48,9 +48,9 @@ class YamlFile:
     """A parsed file. It is cached and shared, so nothing in it may be changed.
 
     Attributes:
-        root: Stands for the whole file.
+        root: The setting that represents the whole file.
         entries: Every section, value and list item by its dotted name, outer ones first.
-        repeated: The keys that a later one in the same section replaces.
+        repeated: The keys that a later duplicate in the same section overrides.
     """
 
     root: FileSetting
@@ -59,7 +59,7 @@ class YamlFile:
     repeated: Sequence[FileSetting]
 
     def settings(self, host: str = "") -> FileSettings:
-        """Return its entries. A missing key has the line of its section."""
+        """Return the entries as ``FileSettings``, in which a missing key has the line of its section."""
         return FileSettings(self.root, dict(self.entries), host=host)
 
 
@@ -68,18 +68,20 @@ def read_yaml(source: Source, kind: str) -> YamlFile:
     """Parse a file that holds one mapping. Raises ConfigError, or its subclass YamlLimitError.
 
     Args:
-        kind: The format, such as ``patroni`` or ``vip-manager``. Other programs' parsers also accept tabs.
+        kind: The format, such as ``patroni`` or ``vip-manager``. Only ``patroni`` is held to PyYAML's
+            stricter scanner, which rejects some tabs that other programs accept.
     """
     root = FileSetting(kind, source.file, 1)
     if yaml.__with_libyaml__ and not (kind == "patroni" and _LIBYAML_IS_LENIENT.search(source.text)):
         try:
             return _load(_FastLoader(source.text), root)
         except _FAILURES:
-            pass  # PyYAML's own parser has the last word
+            pass  # Fall back to PyYAML's pure-Python parser, whose result is authoritative.
     try:
         return _load(yaml.SafeLoader(source.text), root)
     except _FAILURES as error:
-        raise _error(error, source) from None  # PyYAML's error quotes the line
+        # The cause is hidden, because PyYAML's error quotes the line, which may hold a password.
+        raise _error(error, source) from None
 
 
 def is_malformed(text: str) -> bool:
@@ -96,14 +98,14 @@ def is_malformed(text: str) -> bool:
 
 
 def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetting]) -> FileSettings:
-    """Return a document that was merged from several sources, as the value of a root.
+    """Return the settings of a document that was merged from several sources. ``data`` becomes the root's value.
 
     Args:
-        origins: Where each entry was written. One that is missing has the place of its section.
+        origins: Where each entry was written. An entry that is not listed gets the location of its section.
     """
     settings = FileSettings(replace(root, value=data))
     waiting = [("", data)]
-    for section, value in waiting:  # grows while it is walked
+    for section, value in waiting:  # The list grows during the loop.
         if not isinstance(value, dict | list):
             continue
         children = value.items() if isinstance(value, dict) else enumerate(value)
@@ -116,7 +118,10 @@ def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetti
 
 
 def _name(section: str, key: str) -> str:
-    """Return an entry's dotted name. PostgreSQL's parameters are in lower case, and only they may have a dot."""
+    """Return an entry's dotted name.
+
+    PostgreSQL's parameters are converted to lower case. Any other key that contains a dot is quoted.
+    """
     if section.endswith("postgresql.parameters"):
         key = key.lower()
     elif "." in key:
@@ -136,7 +141,7 @@ def _load(loader: Any, root: FileSetting) -> YamlFile:
         raise ConfigError("the file must be a mapping of settings", file=root.file, line=1)
     entries: dict[str, FileSetting] = {}
     waiting: list[tuple[str, Path, Any, object]] = [("", (), node, data)]
-    for section, path, section_node, value in waiting:  # grows while it is walked
+    for section, path, section_node, value in waiting:  # The list grows during the loop.
         for key, line, inner_node, inner in _children(loader, section_node, value):
             if len(path) > _DEPTH_MAX:
                 raise YamlLimitError(f"nested more than {_DEPTH_MAX} levels deep", file=root.file, line=line)
@@ -160,11 +165,11 @@ def _children(loader: Any, node: Any, value: object) -> Iterator[tuple[str | int
 
 
 def _repeated_keys(root: Any, file: str) -> list[Any]:
-    """Return the keys that a later one replaces. Raises YamlLimitError if the aliases expand too far."""
+    """Return the keys that a later duplicate overrides. Raises YamlLimitError if the aliases expand too far."""
     replaced: dict[Any, Any] = {}
     waiting = [root]
-    for node in waiting:  # grows while it is walked
-        if len(waiting) > 2 * VALUES_MAX:  # a key and a value for each
+    for node in waiting:  # The list grows during the loop.
+        if len(waiting) > 2 * VALUES_MAX:  # Each value also has a node for its key.
             raise YamlLimitError(
                 f"the file {TOO_MANY}", file=file, hint="remove what its program does not read"
             )
@@ -193,7 +198,8 @@ def _error(error: Exception, source: Source) -> ConfigError:
     if not isinstance(error, yaml.MarkedYAMLError):
         reason = "a value looks like a date or a number, but is not a valid one"
         return ConfigError(reason, file=source.file, line=1, hint="put the value in quotes")
-    # A key without a colon, or an open quote, is noticed only later.
+    # The parser detects a missing colon or an unclosed quote only later, so report the line where the token
+    # starts.
     starts_earlier = error.context in ("while scanning a simple key", "while scanning a quoted scalar")
     line = (error.context_mark if starts_earlier else error.problem_mark).line + 1
     if "tag" in f"{error.context} {error.problem}".split():

@@ -29,13 +29,13 @@ from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _PLAIN: Final = re.compile(r"[A-Za-z_/][\w./=-]*|\d+[A-Za-z]{1,3}")
 _NOT_TEXT: Final = ("on", "off", "yes", "no", "y", "n", "true", "false", "null")
-"""Words that a reader of YAML 1.1 does not take for text."""
+"""Words that a YAML 1.1 parser reads as a boolean or null, so that they need quotes as strings."""
 _MARK: Final = "outlast_edited_value"
 
 
 @dataclass(slots=True)
 class _Node:
-    """A value and its span. entries: a mapping's keys and values, or a list's items under their indices."""
+    """A YAML value and its span. ``entries`` holds a mapping's key and value nodes, or a list's items by index."""
 
     event: Event
     start: int
@@ -63,13 +63,15 @@ class _Node:
 
 
 def with_values(text: str, values: Mapping[Path, JsonValue], *, line: int = 1, shared: bool = True) -> str:
-    """Return the text with values set. Missing mappings are added, and the index after a list's last item appends.
+    """Return the text with some values set.
+
+    Missing mappings are added. An index just past the end of a list appends an item.
 
     Args:
-        text: One or more documents.
-        values: By path.
-        line: A line of the document to change.
-        shared: Whether a mapping that aliases repeat may change, and with it all its uses.
+        text: One or more YAML documents.
+        values: The new values, by path.
+        line: Any line of the document to change.
+        shared: Whether an anchored mapping may be changed, which also changes all its aliases.
 
     Raises:
         NotEditableError: The text is not YAML, or has a form that cannot be changed in place.
@@ -80,12 +82,12 @@ def with_values(text: str, values: Mapping[Path, JsonValue], *, line: int = 1, s
 
 
 def with_switch(text: str, path: Path, *, is_on: bool) -> str:
-    """Return the text with a value that is true or false without quotes. Raises NotEditableError."""
+    """Return the text with the value at ``path`` set to an unquoted true or false. Raises NotEditableError."""
     return re.sub(rf"""(["']?){_MARK}\1""", str(is_on).lower(), with_values(text, {path: _MARK}))
 
 
 def with_key_moved(text: str, *, line: int, key: str, path: Path, value: JsonValue) -> str:
-    """Return the text with a key's lines and their comments at another path. Raises NotEditableError."""
+    """Return the text with a key's lines, including their comments, moved to ``path``. Raises NotEditableError."""
     start = sum(len(before) + 1 for before in text.split("\n")[: line - 1])
     name = re.escape(key)
     block = re.compile(rf"( *){name}:.*(?:(?:\n *(?:#.*)?)*\n\1[ -] *[^\s#].*)*").match(text, start)
@@ -127,7 +129,8 @@ def _node(event: Event, events: Iterator[Event], anchors: dict[str, _Node]) -> _
         key = value = _node(inner, events, anchors)
         if isinstance(event, MappingStartEvent):
             value = _node(next(events), events, anchors)
-            if value.is_empty and not node.is_flow:  # the parser may place it after the comments that follow
+            # The parser may position an empty value after the comments that follow it.
+            if value.is_empty and not node.is_flow:
                 value.start = value.end = key.end
         node.entries[len(node.entries) if key is value else str(getattr(inner, "value", ""))] = (key, value)
         node.end = value.end
@@ -137,7 +140,7 @@ def _node(event: Event, events: Iterator[Event], anchors: dict[str, _Node]) -> _
 
 
 def _inherited(mapping: _Node, key: str | int) -> Iterator[_Node]:
-    """Yield the mappings that give a key through ``<<``."""
+    """Yield the mappings from which ``mapping`` inherits ``key`` through the merge key ``<<``."""
     if "<<" not in mapping.entries:
         return
     named = mapping.entries["<<"][1]
@@ -155,7 +158,8 @@ def _set(text: str, root: _Node, path: Path, value: JsonValue, *, shared: bool) 
     node, step = root, _indent_step(text)
     for depth, key in enumerate(path):
         rest = path[depth + 1 :]
-        if rest and key not in node.entries:  # a key of its own would hide all that it inherits
+        # Edit the inherited section, because adding the key here would hide all of that section's entries.
+        if rest and key not in node.entries:
             node = next(_inherited(node, key), node)
         if node.is_aliased and not shared:
             raise NotEditableError
@@ -201,7 +205,8 @@ def _replaced(text: str, parent: _Node, entry: tuple[_Node, _Node], value: JsonV
         end = _line_end(text, colon)
         return text[:end] + _block(value, _column(text, key.start) + step, step) + text[end:]
     quote = old.style or ('"' if key.style == '"' and parent.is_flow else "")
-    if old.style and isinstance(value, int | float):  # the file's reader may insist on text
+    # Keep the value a string, because the program that reads the file may require one.
+    if old.style and isinstance(value, int | float):
         value = json.dumps(value)
     return text[: old.start] + _inline(value, quote) + text[old.end :]
 
@@ -228,7 +233,7 @@ def _added(text: str, parent: _Node, key: str | int, value: JsonValue, step: int
 
 
 def _entry_end(text: str, node: _Node) -> int:
-    """Return the end of a value's last line. A block of text ends after its line break, which stays behind."""
+    """Return the offset of the end of a value's last line, before the line break that a block scalar includes."""
     return _line_end(text, len(text[: node.end].rstrip()))
 
 

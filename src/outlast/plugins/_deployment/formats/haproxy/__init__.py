@@ -1,1 +1,1 @@
-"""haproxy.cfg. ``parser`` turns its files into ``sections``, and ``editor`` changes their lines."""
+"""The haproxy.cfg format. ``parser`` turns the files into ``sections``, and ``editor`` changes their lines."""

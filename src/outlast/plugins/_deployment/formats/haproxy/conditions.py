@@ -16,17 +16,20 @@ from outlast.plugins._deployment.releases import is_older
 
 _TOKEN: Final = re.compile(r"\|\||&&|[!()]|\w+\([^()]*\)|[^\s!()&|]+")
 _TOKENS_MAX: Final = 100
-"""A longer condition counts as one unknown, which also limits the recursion."""
+"""The most tokens in a condition that is parsed. This limits recursion; a longer one is a single unknown."""
 
 
 @dataclass(slots=True)
 class HaproxyEnvironment:
-    """What HAProxy knows when it starts. A variable that no file sets may still be set, so it counts as unknown.
+    """The variables and the version with which HAProxy starts, as far as the files show them.
+
+    A variable that no file sets counts as unknown, because it may still be set elsewhere.
 
     Attributes:
-        version: HAProxy's, or "" if it is not known.
-        assumed: The value of each predicate that the files do not decide. Evaluating a new one adds its likelier value.
-        presets: The values from ``presetenv``, which apply unless the variable is set.
+        version: HAProxy's version, or "" if it is not known.
+        assumed: The assumed value of each predicate that the files do not decide. When such a predicate is
+            first evaluated, its more likely value is added here.
+        presets: The values from ``presetenv``, which apply unless the variable is already set.
     """
 
     variables: dict[str, str] = field(default_factory=dict)
@@ -35,7 +38,7 @@ class HaproxyEnvironment:
     presets: dict[str, str] = field(default_factory=dict)
 
     def apply(self, words: Sequence[str]) -> None:
-        """Follow a line of the global section, if it changes variables."""
+        """Apply a line of the global section that changes variables, such as ``setenv``. Other lines are ignored."""
         match words:
             case ["setenv", name, value]:
                 self.variables[name] = value
@@ -52,11 +55,11 @@ class HaproxyEnvironment:
             self.presets.pop(name, None)
 
     def known_value(self, variable: re.Match[str]) -> str:
-        """Return a variable's value if the files set it, or else the reference to it."""
+        """Return a variable's value if the files set it, or else the unexpanded reference."""
         return self.variables.get(variable["bare"] or variable["name"], variable[0])
 
     def likely_value(self, variable: re.Match[str]) -> str:
-        """Return a variable's value or its default, or else the reference to it."""
+        """Return a variable's value, or else its default, or else the unexpanded reference."""
         name = variable["bare"] or variable["name"]
         default = variable[0] if variable["default"] is None else variable["default"]
         return self.variables.get(name, self.presets.get(name, default))

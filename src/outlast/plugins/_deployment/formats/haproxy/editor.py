@@ -1,6 +1,7 @@
 """Edits of haproxy.cfg. Each changes one line by its number, and keeps its spacing and its comment.
 
-An edit raises NotEditableError if the line does not spell out what must change, as when a variable holds it.
+An edit raises NotEditableError if the text to change is not literally on the line, for example because a
+variable holds it.
 """
 
 from __future__ import annotations
@@ -25,19 +26,19 @@ def _on_line(at: At, change: Callable[[str], str]) -> Edit:
 
 
 def _values(line: str) -> list[str]:
-    """Return the value of each written word."""
+    """Return each word of a line, without its quotes and escapes."""
     return ["".join(split_words(word[0])) for word in written_words(line)]
 
 
 def _spliced(line: str, start: int, stop: int, new: str) -> str:
-    """Return a line in which a text replaces the words from one index up to another. The first word stays."""
+    """Return a line with the words from index ``start`` up to ``stop`` replaced by ``new``. ``start`` must be >= 1."""
     words = written_words(line)
     gap = line[words[start - 1].end() : words[start].start()] if start < stop else " "
     return line[: words[start - 1].end()] + (gap + new if new else "") + line[words[stop - 1].end() :]
 
 
 def _option_span(line: str, name: str) -> tuple[int, int] | None:
-    """Return the indexes of the words of a server option. The last one on a line counts."""
+    """Return the start and stop word indexes of a server option's last occurrence on a line, or None."""
     spans = [
         (index, index + 1 + bool(value)) for index, key, value in options_in(_values(line)) if key == name
     ]
@@ -49,12 +50,12 @@ def _indentation(line: str) -> str:
 
 
 def set_arguments(at: At, kept: int, arguments: str) -> Edit:
-    """Return the edit that replaces all but a line's first words."""
+    """Return the edit that keeps the first ``kept`` words of a line and replaces the rest with ``arguments``."""
     return _on_line(at, lambda line: _spliced(line, kept, len(written_words(line)), arguments))
 
 
 def replace_text(at: At, old: str, new: str, *, start: int = 1) -> Edit:
-    """Return the edit that replaces a text in the first word that has it. start: the index of the first to try."""
+    """Return the edit that replaces ``old`` with ``new`` in the first word that contains it, from index ``start``."""
 
     def change(line: str) -> str:
         for word in written_words(line)[start:]:

@@ -46,16 +46,20 @@ _COMMON_KEYWORDS: Final = (
     "maxconn",
     "http-check",
 )
-"""These certainly need a section. Any other word may start a kind of section that a newer HAProxy has."""
+"""Keywords that are certainly invalid outside a section. Any other word may be a section type of a newer HAProxy."""
 _OLD_TIMEOUTS: Final = {"contimeout": "connect", "clitimeout": "client", "srvtimeout": "server"}
 _ADDRESS_INDEX: Final = {"bind": 1, "server": 2, "server-template": 3}
-"""HAProxy expands the variables in an address even without quotes."""
+"""The index of the address among each keyword's words. HAProxy expands variables there even without quotes."""
 _INTERVALS: Final = ("inter", "fastinter", "downinter")
 
 
 @dataclass(frozen=True, slots=True)
 class RejectedLine:
-    """A line that keeps HAProxy from starting. is_certain: False if Outlast may just not understand it."""
+    """A line that prevents HAProxy from starting.
+
+    Attributes:
+        is_certain: False if the line may be valid in a way that Outlast does not understand.
+    """
 
     at: At
     reason: str
@@ -78,7 +82,12 @@ class HaproxyReading:
 
 @dataclass(slots=True)
 class _Block:
-    """An open ``.if``. is_settled: whether none of its later branches can apply."""
+    """An ``.if`` block whose ``.endif`` has not been reached.
+
+    Attributes:
+        is_settled: Whether all later branches are ruled out, because an earlier branch was taken or the
+            enclosing block is inactive.
+    """
 
     at: At
     is_settled: bool
@@ -87,7 +96,7 @@ class _Block:
 
 
 class _HaproxyParser:
-    """Adds one file after another to a reading."""
+    """Parses files one after another into a single ``HaproxyReading``."""
 
     def __init__(self, environment: HaproxyEnvironment, earlier: Sequence[Section] = ()) -> None:
         self.reading = HaproxyReading()
@@ -129,7 +138,8 @@ class _HaproxyParser:
             )
         elif words[0] in (".if", ".elif", ".else", ".endif"):
             self._branch(At(file, number, words[0]), " ".join(words[1:]))
-        elif self._is_active and words[0][0] not in ".[":  # not a message such as .notice, nor a [scope]
+        # Skip diagnostics such as .notice, and [scope] lines.
+        elif self._is_active and words[0][0] not in ".[":
             self._add(self._line(at, text, words))
 
     @property
@@ -217,7 +227,7 @@ def _invalid_arguments(line: Line) -> Iterator[RejectedLine]:
 
 
 def parse(sources: Sequence[Source], environment: HaproxyEnvironment | None = None) -> HaproxyReading:
-    """Return the likeliest reading of the files that one HAProxy loads, in their order."""
+    """Parse the files of one HAProxy in load order, assuming the most likely outcome of each unknown condition."""
     parser = _HaproxyParser(environment or HaproxyEnvironment())
     for source in sources:
         parser.read(source)
@@ -227,7 +237,10 @@ def parse(sources: Sequence[Source], environment: HaproxyEnvironment | None = No
 def parse_all(
     sources: Sequence[Source], variables: Mapping[str, str], version: str = ""
 ) -> tuple[list[HaproxyReading], bool]:
-    """Return a reading for each outcome of the unknown conditions, the likeliest first, and whether those are all."""
+    """Parse the files once for each outcome of the unknown conditions, the most likely outcome first.
+
+    Returns the readings, and whether they cover all outcomes.
+    """
     readings: list[HaproxyReading] = []
     outcomes: list[dict[str, bool]] = [{}]
     while outcomes and len(readings) < _READINGS_MAX:
@@ -242,9 +255,10 @@ def parse_all(
 
 
 def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Section]:
-    """Return a file's sections. earlier: those of the files that HAProxy loads first.
+    """Return a file's sections. Raises ConfigError for a line that HAProxy rejects, or an unrendered template.
 
-    Raises ConfigError for a line that HAProxy rejects, or an unfilled template.
+    Args:
+        earlier: The sections of the files that HAProxy loads before this file.
     """
     parser = _HaproxyParser(HaproxyEnvironment(), earlier)
     parser.read(source)
@@ -254,7 +268,11 @@ def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Secti
 
 
 def config_arguments(argv: Sequence[str], directory: str = "/") -> list[str]:
-    """Return the files and directories that a command line names. directory: where HAProxy starts."""
+    """Return the configuration files and directories that HAProxy's command line names.
+
+    Args:
+        directory: HAProxy's working directory.
+    """
     end = argv.index("--") if "--" in argv else len(argv)
     options = list(pairwise(argv[:end]))
     directory = posixpath.join(directory, dict(options).get("-C", ""))
@@ -263,7 +281,7 @@ def config_arguments(argv: Sequence[str], directory: str = "/") -> list[str]:
 
 
 def loaded_files(arguments: Sequence[str], paths: Collection[str]) -> list[str]:
-    """Return those of a host's paths that HAProxy loads for some files and directories, in its order."""
+    """Return the files among ``paths`` that HAProxy loads for the given files and directories, in load order."""
     files = []
     for argument in arguments:
         inside = re.compile(re.escape(argument) + r"/(?!\.)(?:(?!\.cfg)[^/])+\.cfg")

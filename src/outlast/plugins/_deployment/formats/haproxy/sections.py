@@ -15,7 +15,7 @@ from outlast.config.importers.base import At
 from outlast.plugins._deployment.formats.haproxy.words import split_address
 
 WRITE, READ = "write_check", "read_check"
-"""The lab's two ports, by the setting that holds the path of each one's check."""
+"""The two roles of a backend. Each value is the name of the lab setting for that role's health check path."""
 
 PATRONI_PORT: Final = 8008
 WRITE_PATHS: Final = ("primary", "master", "leader", "read-write")
@@ -35,7 +35,7 @@ OTHER_PORTS: Final = frozenset(
 """The usual ports of services other than PostgreSQL."""
 
 _TELLING_PATHS: Final = ("primary", "master", "read-write", "replica", "read-only")
-"""Patroni's endpoints that few other services have."""
+"""The Patroni endpoints that few other services have, and that therefore suggest Patroni."""
 _FIRST_OPTION: Final = {"default-server": 1, "server": 3, "server-template": 4}
 _FLAGS: Final = re.compile(
     r"check|backup|disabled|enabled|ssl|tfo|(non-)?stick|agent-check|check-(ssl|send-proxy|via-socks4|reuse-pool)"
@@ -45,11 +45,11 @@ _FLAGS: Final = re.compile(
 _COMMON_OPTIONS: Final = re.compile(
     r"check|check-ssl|port|addr|(fast|down)?inter|rise|fall|on-marked-down|maxconn"
 )
-"""None of these is the value of the option before it, which may be a flag that Outlast does not know."""
+"""Server options that are never treated as the value of the preceding word, which may be an unknown flag."""
 _OPPOSITES: Final = {"enabled": "disabled", "disabled": "enabled"}
 _REQUEST: Final = re.compile(r"(?:GET|OPTIONS|HEAD) (/\S*)")
 _PATH: Final = re.compile(r"(?:GET|OPTIONS|HEAD|https?://[^/]+)?(/\S*)")
-"""``OPTIONS/replica`` is a common typo, and Patroni understands it."""
+"""Extracts a check's path. It accepts ``OPTIONS/replica``, a common typo that Patroni understands."""
 _WRITE_NAME: Final = re.compile(r"primary|master|leader|write|rw|main(?!t)", re.IGNORECASE)
 _READ_NAME: Final = re.compile(r"replica|standby|slave|secondary|read|(?<![a-z])ro(?![a-z])", re.IGNORECASE)
 _POSTGRES_NAME: Final = re.compile(r"postgres|patroni|psql|pgsql|timescale|(?<![a-z])pg", re.IGNORECASE)
@@ -73,7 +73,12 @@ def options_in(words: Sequence[str]) -> Iterator[tuple[int, str, str]]:
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """A line of a section. at.key: its first words. is_certain: False if it uses a variable that no file sets."""
+    """A line of a section.
+
+    Attributes:
+        at: The line's location. ``at.key`` holds the first two words.
+        is_certain: False if the line uses a variable that no file sets.
+    """
 
     at: At
     words: Sequence[str]
@@ -84,16 +89,17 @@ class Line:
         return self.words[self.words.index(keyword) + 1] if keyword in self.words[:-1] else ""
 
     def server_options(self) -> list[tuple[str, str]]:
-        """Return the name and the value of each option, if it is a line of servers."""
+        """Return the name and value of each option on a ``server``, ``server-template`` or ``default-server`` line."""
         return [(name, value) for _, name, value in options_in(self.words)]
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """A server with its options, those of ``default-server`` included. Each option has its value and its line.
+    """A backend server.
 
     Attributes:
-        is_certain: False if a variable that no file sets may change its address or its options.
+        options: The value and location of each option, including the options from ``default-server``.
+        is_certain: False if a variable that no file sets may change the server's address or options.
     """
 
     at: At
@@ -104,22 +110,22 @@ class Server:
     is_certain: bool = True
 
     def option(self, name: str) -> str:
-        """Return an option's value, "" if it has none."""
+        """Return an option's value, or "" if the option is missing or is a flag."""
         return self.options[name][0] if name in self.options else ""
 
     @property
     def is_enabled(self) -> bool:
-        """Whether it can get clients: it is not disabled, and its weight is not 0."""
+        """Whether the server can receive clients: it is not disabled, and its weight is not 0."""
         return "disabled" not in self.options and self.option("weight") != "0"
 
     @property
     def is_pooler(self) -> bool:
-        """Whether its port or its name is that of a connection pooler or another proxy."""
+        """Whether the server's port or host name suggests a connection pooler or another proxy."""
         return self.port in _POOLER_PORTS or _POOLER_NAME.search(self.host) is not None
 
     @property
     def database_host(self) -> str:
-        """The host of the PostgreSQL server: for a pooler on a host of its own, the one that is checked."""
+        """The host of the PostgreSQL server. For a pooler whose health check goes to another host, that other host."""
         checked = self.option("addr")
         return checked if self.is_pooler and checked not in _LOCAL else self.host
 
@@ -129,8 +135,8 @@ class CheckStep:
     """One connection of a health check. A server is up only if every step passes.
 
     Attributes:
-        request: The line that states the path.
-        path: What it asks for over HTTP: "" for the default, and None if it sends no such request.
+        request: The line that sets the path.
+        path: The path of the HTTP request: "" for the default, or None if the step sends no HTTP request.
     """
 
     connect: Line | None = None
@@ -140,13 +146,13 @@ class CheckStep:
 
     @property
     def endpoint(self) -> str:
-        """Its path without slashes and query."""
+        """The request's path without the query string and the surrounding slashes."""
         return (self.path or "").split("?")[0].strip("/")
 
 
 @dataclass
 class Section:
-    """A section. ``inherited`` has the lines of the ``defaults`` that apply to it."""
+    """A section of haproxy.cfg. ``inherited`` holds the lines of the ``defaults`` section that applies to it."""
 
     kind: str
     name: str
@@ -160,18 +166,18 @@ class Section:
         return (line for line in lines if tuple(line.words[: len(beginning)]) == beginning)
 
     def last(self, *beginning: str) -> Line | None:
-        """Return the line that decides a setting."""
+        """Return the last line that begins with these words, which is the one in effect, or None."""
         return next(reversed(list(self.all(*beginning))), None)
 
     @property
     def is_disabled(self) -> bool:
-        """Whether HAProxy leaves it out."""
+        """Whether the ``disabled`` keyword turns the section off."""
         switches = [line.words[0] for line in self.all() if line.words[0] in _OPPOSITES]
         return switches[-1:] == ["disabled"]
 
     @cached_property
     def servers(self) -> list[Server]:
-        """Its servers. A ``default-server`` line applies only to those after it."""
+        """The section's servers. A ``default-server`` line applies only to the servers after it."""
         servers: list[Server] = []
         defaults: dict[str, tuple[str, At]] = {}
         are_defaults_certain = True
@@ -186,14 +192,14 @@ class Section:
 
     @cached_property
     def check(self) -> Line | None:
-        """The ``option`` that chooses its kind of health check."""
+        """The ``option`` line that selects the type of health check, or None."""
         kinds = ("httpchk", "pgsql-check", "tcp-check", "external-check", *_OTHER_CHECKS)
         lines = [line for line in self.all("option") if "".join(line.words[1:2]) in kinds]
         return lines[-1] if lines else None
 
     @cached_property
     def steps(self) -> list[CheckStep]:
-        """The steps of its health check. There is at least one."""
+        """The steps of the section's health check. There is at least one."""
         steps, has_begun = [CheckStep()], False
         for line in self._check_lines():
             action = "".join(line.words[1:2])
@@ -215,7 +221,7 @@ class Section:
         return steps
 
     def _check_lines(self) -> list[Line]:
-        """Return the option and the rules of its check. Its own lines replace all those of ``defaults``."""
+        """Return the health check's ``option`` line and rules. The section's own lines replace all inherited ones."""
         check = self.check
         keyword = _CHECK_RULES.get(check.words[1]) if check else None
         if check is None or keyword is None:
@@ -228,9 +234,10 @@ class Section:
 
     @property
     def loses_request(self) -> bool:
-        """Whether it has ``http-check`` rules that send nothing, under an ``option httpchk`` in ``defaults``.
+        """Whether the section's own ``http-check`` rules discard the request that it inherits from ``defaults``.
 
-        Before HAProxy 2.2, the inherited request still applies, and ``steps`` has it.
+        This happens when ``option httpchk`` is inherited, and the section has an ``expect`` rule but no
+        ``send`` rule. Before HAProxy 2.2, the inherited request still applies, so ``steps`` includes it.
         """
         if self.check is None or self.check.words[1] != "httpchk" or self.check in self.lines:
             return False
@@ -252,29 +259,29 @@ class Section:
 
     @property
     def path(self) -> str | None:
-        """The path that its HTTP check asks for, None if it has no such check."""
+        """The path that the HTTP health check requests, or None if the section has no HTTP check."""
         return self.role_step.path
 
     @property
     def endpoint(self) -> str:
-        """Its check's path without slashes and query."""
+        """The health check's path without the query string and the surrounding slashes."""
         return self.role_step.endpoint
 
     @property
     def is_inverted(self) -> bool:
-        """Whether its check passes when the endpoint answers 503."""
+        """Whether the section's check passes when the endpoint answers 503."""
         expects = (line.words for line in self.role_step.expects if line.words[0] == "http-check")
         return any(("200" if "!" in words else "503") in words for words in expects)
 
     def check_port(self, server: Server) -> int | None:
-        """Return the port of a server's check, None if that is the server's own."""
+        """Return the port of a server's health check, or None if the check uses the server's own port."""
         connect = self.role_step.connect
         port = (connect.word_after("port") if connect else "") or server.option("port")
         return int(port) if re.fullmatch("[0-9]{1,5}", port) and int(port) != server.port else None
 
     @cached_property
     def asks_patroni(self) -> bool:
-        """Whether its check goes to Patroni's port, or to one of Patroni's endpoints on the servers' own hosts."""
+        """Whether the health check uses Patroni's port, or a Patroni endpoint on the servers' own hosts."""
         ports = {self.check_port(server) for server in self.servers}
         if self.path is None or ports == {None}:
             return False
@@ -284,29 +291,29 @@ class Section:
 
     @property
     def may_lead_to_patroni(self) -> bool:
-        """Whether only its check's path suggests PostgreSQL, as when the check has lost its port."""
+        """Whether only the health check's path suggests Patroni, for example because the check's port is missing."""
         return self.leads_to == "unknown" and self.endpoint in _TELLING_PATHS
 
     @property
     def is_named_for_reads(self) -> bool:
-        """Whether its name mentions reads or standbys."""
+        """Whether the section's name mentions reads or standbys."""
         return _READ_NAME.search(self.name) is not None
 
     @property
     def is_named_for_writes(self) -> bool:
-        """Whether its name mentions only writes or the primary."""
+        """Whether the section's name mentions only writes or the primary."""
         return _WRITE_NAME.search(self.name) is not None and not self.is_named_for_reads
 
     @property
     def role(self) -> str:
-        """Which port of the lab it corresponds to."""
+        """The section's role: ``WRITE`` if it leads to the primary, or ``READ`` if it leads to standbys."""
         if self.endpoint in (*WRITE_PATHS, *READ_PATHS):
             return WRITE if (self.endpoint in WRITE_PATHS) != self.is_inverted else READ
         return READ if self.is_named_for_reads and not _WRITE_NAME.search(self.name) else WRITE
 
     @cached_property
     def leads_to(self) -> str:
-        """``postgresql``, ``pooler``, ``other``, or ``unknown`` if nothing shows what its servers are."""
+        """What the section's servers are: ``postgresql``, ``pooler``, ``other``, or ``unknown`` without evidence."""
         check = self.check.words[1] if self.check else ""
         ports = {server.port for server in self.servers}
         is_http = (mode := self.last("mode")) is not None and mode.words[-1] == "http"
@@ -327,7 +334,7 @@ class Section:
 
 
 def _with_options(earlier: Mapping[str, tuple[str, At]], line: Line) -> dict[str, tuple[str, At]]:
-    """Return some options after a line's own. An option such as ``no-check`` removes its opposite."""
+    """Return ``earlier`` updated with a line's options. An option such as ``no-check`` removes its opposite."""
     options = dict(earlier)
     for name, value in line.server_options():
         opposite = name.removeprefix("no-") if name.startswith("no-") else f"no-{name}"
@@ -348,12 +355,15 @@ def _addresses(line: Line) -> Iterator[tuple[str, str, int | None]]:
 
 
 def _is_step(rule: Line) -> bool:
-    """``http-check disable-on-404`` and ``send-state`` are options, which leave the inherited rules alone."""
+    """Return whether a check rule is a step, which replaces the inherited rules.
+
+    ``http-check disable-on-404`` and ``send-state`` are only options, and keep the inherited rules.
+    """
     return "".join(rule.words[1:2]) not in ("disable-on-404", "send-state")
 
 
 def _path_in(words: Sequence[str]) -> str:
-    """Return the path among some words. A variable may hold one."""
+    """Return the first URL path among some words, or else the first word with a variable, or else ""."""
     paths = (match[1] for match in map(_PATH.match, words) if match)
     return next(paths, next((word for word in words if "$" in word), ""))
 

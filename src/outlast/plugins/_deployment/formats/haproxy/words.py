@@ -22,7 +22,7 @@ _ESCAPE_OR_VARIABLE: Final = re.compile(f"{_ESCAPE.pattern}|{VARIABLE.pattern}")
 _CONTROLS: Final = {"n": "\n", "r": "\r", "t": "\t"}
 _WORD_BREAK: Final = "\0"
 _TIME: Final = re.compile(r"([0-9]{1,18})(?:(us|ms|s|m|h|d).*)?")
-"""HAProxy only warns about letters after the unit, as in ``5min``."""
+"""Matches a time value. Letters after the unit, as in ``5min``, are allowed because HAProxy only warns of them."""
 _UNIT_S: Final = {"us": 1e-6, "ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
 _TCP_PREFIX: Final = re.compile(r"^(?:(?:stream\+)?(?:ip|ipv4|ipv6)|(?:mp)?tcp[46]?)@")
 
@@ -77,13 +77,13 @@ def seconds_of(time: str) -> float | None:
 
 
 def time_of(seconds: float) -> str:
-    """Return a time as HAProxy takes it, in seconds if it is a whole number of them."""
+    """Format a time for haproxy.cfg: in seconds if it is a whole number of seconds, or else in milliseconds."""
     milliseconds = max(1, round(seconds * 1000))
     return f"{milliseconds}ms" if milliseconds % 1000 else f"{milliseconds // 1000}s"
 
 
 def split_address(address: str) -> tuple[str, int | None]:
-    """Return the host and the port of an address. A range has its first port, and a Unix socket has no host."""
+    """Return the host and port of an address. A port range gives its first port, and a Unix socket gives no host."""
     address = _TCP_PREFIX.sub("", address)
     if address.startswith("/") or "@" in address:
         return "", None
