@@ -13,7 +13,7 @@ from outlast.plugins.postgres.importers._topology import in_other_domains
 from outlast.plugins.postgres.importers.draft import host_and_port
 
 _NAME: Final = re.compile(r"(?![x\d]+(\.[x\d]+){3}$)[a-z0-9][\w.-]*")
-"""A host name in lower case. ``10.0.0.x`` is a placeholder."""
+"""Matches a host name in lower case, but not a placeholder such as ``10.0.0.x``."""
 
 
 def ip_version(host: str) -> int | None:
@@ -45,14 +45,14 @@ def _normalised(host: str) -> str:
 
 @dataclass(frozen=True)
 class AddressBook:
-    """The hosts of a deployment.
+    """Decides which names and addresses refer to the same host of a deployment.
 
-    Two names in different domains are different hosts. A name that lacks some or all of its domain is the same host
-    as a longer one, if just one such name is in ``named``.
+    Two names in different domains are different hosts. A short name, which lacks some or all of its domain,
+    is the same host as a longer name if ``named`` has exactly one such longer name.
 
     Attributes:
-        stated: All addresses of a host, by each name and address that a ``hosts`` file gives it.
-        hosts: The name of the host whose files belong to a name or an address.
+        stated: All addresses of a host, keyed by each name and address that a ``hosts`` file gives the host.
+        hosts: The name of the stack's host, keyed by each name or address that refers to that host.
         named: The hosts or endpoints by which the files refer to the cluster's members.
     """
 
@@ -62,7 +62,7 @@ class AddressBook:
 
     @cached_property
     def _full_names(self) -> dict[str, list[str]]:
-        """The longest name of each host that has a domain, by its first label."""
+        """The fully qualified name of each host that has a domain, keyed by the name's first label."""
         hosts = {_normalised(_host_of(endpoint)) for endpoint in self.named}
         by_label: dict[str, list[str]] = {}
         for name in sorted(hosts, key=len, reverse=True):
@@ -73,9 +73,9 @@ class AddressBook:
         return by_label
 
     def machine(self, endpoint: str) -> str:
-        """Return one spelling of an endpoint's host, or "" for a wildcard, a placeholder or an ambiguous name.
+        """Return the canonical name of an endpoint's host, or "" for a wildcard, a placeholder or an ambiguous name.
 
-        A name keeps its domain only if that tells it from another host.
+        A name keeps its domain only if the domain is needed to distinguish it from another host.
         """
         written = _host_of(endpoint)
         host = _normalised(written)
@@ -97,7 +97,7 @@ class AddressBook:
         return self._full_names.get(machine, [machine])[0]
 
     def excludes(self, listening: str, host: str) -> bool:
-        """Return whether a server that listens on a list of addresses is certainly not reachable on a host."""
+        """Return whether a server that listens on the addresses ``listening`` is certainly unreachable at ``host``."""
         if host in ("", "localhost"):
             return False
         version = ip_version(host)

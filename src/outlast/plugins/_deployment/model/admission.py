@@ -21,11 +21,11 @@ from outlast.plugins.postgres.importers.draft import is_address
 _PLACEHOLDER: Final = re.compile(r"\$[\w({]|<[\w -]+>|\{[{%A-Za-z]|%\(|@[\w-]+@|__\w+__|%\w+%")
 _PASSWORD_METHODS: Final = ("scram-sha-256", "md5", "password")
 _PORTABLE_METHODS: Final = (*_PASSWORD_METHODS, "cert")
-"""The methods that a new rule may take from one for other users."""
+"""The authentication methods that a suggested rule may copy from a rule for other users."""
 
 
 class _Unread(Enum):
-    """A line that is not a rule. ``read_hba`` tells whether it followed an include."""
+    """The kinds of line that are not rules. ``read_hba`` records in ``is_certain`` whether an include was read."""
 
     TEMPLATE = auto()
     INCLUDE = auto()
@@ -68,7 +68,10 @@ def parse_hba(lines: Sequence[FileSetting], version: int | None) -> HbaList:
 
 @lru_cache(maxsize=8192)
 def _meanings(item: str, version: int | None) -> tuple[HbaRule | _Unread | str, ...]:
-    """Return what each line of an item is, or why PostgreSQL refuses it. An item in YAML may hold several lines."""
+    """Return for each line of an item its rule, an ``_Unread`` marker, or the reason why PostgreSQL rejects it.
+
+    A YAML list item may hold several lines.
+    """
     meanings: list[HbaRule | _Unread | str] = []
     for _, line in hba_lines(item):
         if _PLACEHOLDER.search(line.partition("#")[0]):
@@ -87,8 +90,8 @@ def refusal(
     """If a node certainly refuses a connection, return the line to report and the edit that admits it.
 
     Args:
-        login: The database, or ``replication``, and the user. "" is one that is not known.
-        host: The client, as ``AddressBook.machine`` spells it, or "" for the Unix socket.
+        login: The database, or ``replication``, and the user. An unknown name is "".
+        host: The client, as ``AddressBook.machine`` returns it, or "" for the Unix socket.
         peers: The hosts of all nodes. They help to choose the line.
     """
     hba = parse_hba(node.hba, node.version)
@@ -101,10 +104,11 @@ def refusal(
             return None
         if matches:
             rejecting.append(placed)
-            if placed.rule.kind in ("host", "local"):  # the client cannot avoid it by its encryption
+            # This rule rejects the client with or without encryption, so later rules do not matter.
+            if placed.rule.kind in ("host", "local"):
                 break
     neighbours = _neighbours(hba.rules, login, host)
-    # A rule that admits no node is the likeliest to have been meant for this one.
+    # Prefer a rule that matches none of the nodes, because it was most likely meant for this client.
     idle = (
         placed
         for placed in neighbours
@@ -166,13 +170,13 @@ def _covers_host(rule: HbaRule, host: str, addresses: AddressBook) -> bool | Non
         return False if is_other_host else None
     own = ["127.0.0.1", "::1"] if host == "localhost" else addresses.stated.get(host, [host])
     answers = [rule.covers_address(address) for address in own]
-    if None in answers:  # a name, which may be any address of another host
+    if None in answers:  # The client is known only by name, so it may have any non-local address.
         return False if rule.is_local else None
     return any(answers)
 
 
 def _neighbours(rules: Sequence[PlacedRule], login: tuple[str, str], host: str) -> list[PlacedRule]:
-    """Return the admitting rules that are most like one for a connection."""
+    """Return the non-rejecting rules that are most similar to the rule that a connection would need."""
 
     def likeness(rule: HbaRule) -> tuple[bool, ...]:
         return (
@@ -192,7 +196,7 @@ def _neighbours(rules: Sequence[PlacedRule], login: tuple[str, str], host: str) 
 def _rule_like(
     model: HbaRule | None, rules: Sequence[PlacedRule], login: tuple[str, str], host: str
 ) -> HbaRule:
-    """Return a rule for one connection, with the type, method and options of a model. It is never ``trust``."""
+    """Return a rule that admits one connection, based on the rule ``model``. The method is never ``trust``."""
     address = str(ip_network(host)) if ip_version(host) else {"localhost": "samehost"}.get(host, host)
     # md5 also accepts a password that is stored for SCRAM.
     methods = {placed.rule.method for placed in rules}

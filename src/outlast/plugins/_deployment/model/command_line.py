@@ -14,11 +14,11 @@ from outlast.plugins._deployment.services import HostService
 
 
 class ServiceCommand:
-    """A service's command as the user wrote it. An undefined variable and the host's name stay placeholders.
+    """A service's command line as the user wrote it. Undefined variables and the host's name are not expanded.
 
     Attributes:
-        script: The script that starts the program, if the unit does not run it itself.
-        is_complete: Whether the flags and variables are all that the program gets.
+        script: The wrapper script that starts the program, or None if the unit runs the program directly.
+        is_complete: Whether all of the program's flags and variables are known.
     """
 
     def __init__(self, service: HostService) -> None:
@@ -53,7 +53,11 @@ class ServiceCommand:
         return self._host.files[path].as_written.text if path in self._host.files else ""
 
     def _runs_program(self) -> bool:
-        """Return False for a command such as ``docker run``, whose own options pass further variables and files."""
+        """Return whether the unit runs the program directly.
+
+        That is not so for a command such as ``docker run``, whose own options pass further variables and
+        files.
+        """
         before = [word.rpartition("/")[2] for word in self.argv]
         if self._program not in before:
             return False
@@ -69,14 +73,21 @@ class ServiceCommand:
         return FileSetting(self._program, file, place.line, (key,), value, self.is_complete)
 
     def flags(self, switches: Collection[str] = ()) -> list[tuple[str, FileSetting]]:
-        """Return each flag by its name, in order. switches: those that never take the next argument."""
+        """Return the name and the setting of each flag, in order.
+
+        Args:
+            switches: The names of the boolean flags, which never take the next argument as their value.
+        """
         return [
             (name, self._setting(f"--{name}", value, self._places.get(name) or self._start[0]))
             for name, value in parse_flags(self.argv, switches)
         ]
 
     def variables(self, prefix: str) -> dict[str, FileSetting]:
-        """Return the variables that have a prefix. These programs take an empty one for unset."""
+        """Return the variables that start with ``prefix``.
+
+        Empty ones are omitted, as the programs treat them as unset.
+        """
         return {
             name: self._setting(name, assignment.value, assignment)
             for name, assignment in self._variables.items()

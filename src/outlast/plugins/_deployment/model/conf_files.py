@@ -17,11 +17,12 @@ from outlast.plugins._deployment.hosts import StackHost
 
 
 def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSettings:
-    """Return the settings that count, by name. What only the lab supplies is left out.
+    """Return the effective settings, by name. Settings from files that the lab supplies are left out.
 
-    PostgreSQL's names are in lower case. repmgr and Pgpool-II skip a name that is in the wrong case.
-    If an ``include`` names a file that is missing, the settings before it and the absent ones are uncertain. For a file
-    on no host, that holds for every kind of include.
+    PostgreSQL's names are in lower case. repmgr and Pgpool-II skip a name that is in the wrong case. If an
+    ``include`` names a file that is missing, the earlier settings and all absent settings are marked as
+    uncertain. If the file is not assigned to a host, the same applies to ``include_if_exists`` and
+    ``include_dir``.
 
     Args:
         kind: ``postgresql``, ``repmgr`` or ``pgpool``.
@@ -52,7 +53,7 @@ def assignments(host: StackHost, kind: str, main: str) -> list[FileSetting]:
 
 
 def literal_assignments(host: StackHost, kind: str, main: str) -> list[FileSetting]:
-    """Return those of the assignments whose value is certainly what the program reads."""
+    """Return the ``assignments`` that have neither a syntax error nor a placeholder."""
     unclear = {(at.file, at.line) for at, _ in syntax_errors(host, kind, main)}
     return [
         at
@@ -62,7 +63,7 @@ def literal_assignments(host: StackHost, kind: str, main: str) -> list[FileSetti
 
 
 def is_whole(host: StackHost, kind: str, main: str) -> bool:
-    """Return whether no unread include, and no line of a template, can set a key that seems to be missing."""
+    """Return whether all keys of the file are known: it has no unread include and no unparsed template line."""
     for _, line in _lines(host, kind, main):
         if line.name in INCLUDES or (line.value is None and has_placeholder(line.text)):
             return False
@@ -70,9 +71,10 @@ def is_whole(host: StackHost, kind: str, main: str) -> bool:
 
 
 def pgpool_syntax_errors(host: StackHost, main: str) -> Iterator[tuple[FileSetting, str]]:
-    """Yield the lines that Pgpool-II refuses, each with the reason. A template is not among them.
+    """Yield the lines that Pgpool-II rejects, each with the reason. Lines with placeholders are skipped.
 
-    A line that ends in a backslash and the next are not judged, because a release may join them.
+    A line that ends in a backslash is skipped together with the next line, because some releases may join
+    them.
     """
     is_continued = False
     for origin, line in _lines(host, "pgpool", main):
@@ -84,15 +86,16 @@ def pgpool_syntax_errors(host: StackHost, main: str) -> Iterator[tuple[FileSetti
 
 
 def settings_from(values: Mapping[str, str], kind: str, file: str, host: str = "") -> FileSettings:
-    """Return settings whose lines do not matter, such as those that a lab runs."""
+    """Wrap plain values as ``FileSettings`` without line numbers, for example the settings that a lab runs with."""
     entries = {name: FileSetting(kind, file, None, (name,), value) for name, value in values.items()}
     return FileSettings(FileSetting(kind, file), entries, host=host)
 
 
 def syntax_errors(host: StackHost, kind: str, *paths: str) -> list[tuple[FileSetting, str]]:
-    """Return the lines that PostgreSQL's scanner refuses, each with the reason. A template is not among them.
+    """Return the lines that PostgreSQL's scanner rejects, each with the reason. Lines with placeholders are skipped.
 
-    A line that only lacks quotes has the value "", and any other has none.
+    The returned setting has the value "" if the line's value could still be parsed, as when it only lacks
+    quotes. Otherwise its value is None.
     """
     return [
         (FileSetting(kind, origin, line.number, (line.key,), None if line.value is None else ""), line.error)

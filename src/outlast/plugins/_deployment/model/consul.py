@@ -28,7 +28,7 @@ _FLAGS: Final = {
     "server-port": "ports.server",
     "serf-lan-port": "ports.serf_lan",
 }
-"""The key that each flag overrides."""
+"""The configuration key that each command-line flag overrides."""
 
 
 @dataclass(eq=False, slots=True)
@@ -39,35 +39,35 @@ class ConsulAgent:
 
     @property
     def votes(self) -> bool:
-        """Whether it is a server, and not a client agent."""
+        """Whether the agent is a server, and not a client agent."""
         return self.settings["server"].is_on
 
     @property
     def self_election(self) -> FileSetting | None:
-        """The setting with which it forms a cluster by itself."""
+        """The setting that lets the agent form a cluster alone, such as ``bootstrap_expect = 1``, or None."""
         if self.settings["bootstrap"].is_on:
             return self.settings["bootstrap"]
         return self.settings["bootstrap_expect"] if self.settings["bootstrap_expect"].number(0) == 1 else None
 
     @property
     def own_addresses(self) -> list[str]:
-        """The addresses that it advertises or binds for the other agents."""
+        """The addresses that the agent advertises or binds for the other agents."""
         return [self.settings[key].text for key in ("advertise_addr", "bind_addr") if self.settings[key]]
 
     @property
     def peers(self) -> list[str]:
-        """The agents that it joins. A query for a cloud's API is left out."""
+        """The addresses of the agents that this agent joins, without cloud auto-join queries."""
         lists = (self.settings[key].value for key in ("retry_join", "start_join"))
         return [peer for peers in lists if isinstance(peers, list) for peer in peers if "=" not in peer]
 
     @property
     def ports(self) -> list[int]:
-        """The ports that it is told to use."""
+        """The ports that are explicitly configured."""
         return [setting.number(0) for setting in self.settings.below("ports").entries.values()]
 
 
 def agent_in(*sources: Source) -> ConsulAgent:
-    """Return the agent that some files describe. A later value wins, but lists add up."""
+    """Return the agent that some files configure. Later values override earlier ones, but lists are concatenated."""
     entries: dict[str, FileSetting] = {}
     for source in sources:
         for entry in read_entries(source.text):

@@ -1,6 +1,7 @@
-"""Puts each program's settings into a form in which the files of different hosts can be compared.
+"""Normalises each program's settings, so that the files of different hosts can be compared.
 
-The form leaves out what does not matter to the program: comments, white space, quotes, order and the choice of a unit.
+Normalising removes what does not matter to the program: comments, whitespace, quotes, order and the choice of
+a unit.
 """
 
 from __future__ import annotations
@@ -27,7 +28,11 @@ _HAPROXY_INTERVALS: Final = ("inter", "fastinter", "downinter", "agent-inter", "
 
 
 class ComparableSetting(NamedTuple):
-    """A setting that equals another if the program makes the same of both. name: its sections, then its key."""
+    """A normalised setting. Two instances are equal if the program interprets them alike.
+
+    Attributes:
+        name: The names of the enclosing sections, followed by the key.
+    """
 
     name: tuple[str, ...]
     value: str
@@ -37,7 +42,7 @@ ComparableFile = dict[ComparableSetting, FileSetting]
 
 
 def comparable_files(deployment: Deployment) -> Iterator[list[ComparableFile]]:
-    """Yield the configurations of one program after another. A file that several hosts share counts once."""
+    """Yield, for each kind of file, the normalised files of all hosts. A file that hosts share counts once."""
     groups: list[list[FileSettings]] = [
         [node.local.stated for node in deployment.patroni.nodes],
         [node.files.parameters for node in deployment.patroni.nodes],
@@ -62,7 +67,7 @@ def _distinct(files: Iterable[ComparableFile]) -> list[ComparableFile]:
 
 
 def _plain(value: object, unit: str = "") -> str:
-    """Return one spelling of a switch, a quantity or a text."""
+    """Return the canonical form of a boolean, a quantity or a string."""
     if (number := as_number(value, unit, is_integer=False)) is not None:
         return str(float(number))
     if (switch := as_boolean(value)) is not None:
@@ -80,7 +85,7 @@ def _unit_of(setting: FileSetting) -> str:
 
 
 def comparable_value(setting: FileSetting) -> str:
-    """Return one spelling of all the values that mean the same to a setting's program, or "" if it is missing."""
+    """Return the canonical form of a setting's value, or "" if the setting is missing."""
     if not setting:
         return ""
     if isinstance(setting.value, list):
@@ -101,7 +106,7 @@ def _hba_value(line: str) -> str:
 
 
 def _of_settings(settings: Iterable[FileSetting]) -> ComparableFile:
-    """A node's pg_hba lines are compared on their own."""
+    """Normalise the scalar settings of a file. pg_hba lines are omitted, because they are compared separately."""
     return {
         ComparableSetting(_name_of(setting), comparable_value(setting)): setting
         for setting in settings

@@ -1,4 +1,7 @@
-"""One cluster's programs and their effective settings. Limits, rules, causes and fixes all ask this model."""
+"""The model of one cluster's programs and their effective settings.
+
+The code for time limits, review rules, causes and fixes all queries this model.
+"""
 
 from __future__ import annotations
 
@@ -45,18 +48,21 @@ class Deployment:
     """What the user's files say about one cluster. Each part is parsed when it is first needed.
 
     Attributes:
-        stack: The hosts, with their default units. It has none if the files could not be placed on hosts.
+        stack: The hosts, with their default units. The stack has no hosts if the files could not be placed on
+            hosts.
         unplaced: The loose files whose host is not known, each as a service on a host without a name.
         loose_variables: The names of the ``PATRONI_*`` variables that any loose file mentions.
         container_variables: The variables that certainly override a loose file, by the path of that file.
         unused_files: The programs' loose files that no host is known to use.
         placement_error: Why the files could not be placed on hosts.
-        unreviewable: What else deploys a cluster, such as a role with templates. It belongs to no cluster.
-        grouped_files: The real paths of the loose files that certainly belong together, with or without hosts.
+        unreviewable: A deployment method that cannot be reviewed, such as an Ansible role with templates. It
+            is not tied to a particular cluster.
+        grouped_files: The real paths of the loose files that certainly belong together, with or without
+            hosts.
         mounted_files: The real paths that a Compose project gives to the cluster's containers.
         empty_haproxy_files: Each loose haproxy.cfg that has no settings, and that nothing is known to fill.
-        neighbours: The other clusters in the user's files. A lab does not know them.
-        operated: The cluster in the manifests of an operator. Such a deployment has no hosts.
+        neighbours: The other clusters in the user's files. They are not set for a lab.
+        operated: The cluster, if a Kubernetes operator's manifests define it. Such a deployment has no hosts.
     """
 
     stack: Stack
@@ -74,11 +80,11 @@ class Deployment:
 
     @property
     def is_placed(self) -> bool:
-        """Whether the files are on hosts."""
+        """Whether the files have been assigned to hosts."""
         return bool(self.stack.hosts)
 
     def certainly_has(self, file: str) -> bool:
-        """Return whether a file is known to belong with the others."""
+        """Return whether a file is known to belong to this cluster."""
         path = os.path.realpath(file)
         if any(path in neighbour.contested_files for neighbour in self.neighbours):
             return False
@@ -120,7 +126,7 @@ class Deployment:
 
     @cached_property
     def script_calls(self) -> list[ScriptCall]:
-        """The commands in those files that name a program by its path."""
+        """The commands in ``program_files`` that name a program by its path."""
         return script_calls(self.services, self.program_files)
 
     @cached_property
@@ -130,7 +136,7 @@ class Deployment:
 
     @cached_property
     def vrrp_peers(self) -> dict[VrrpInstance, list[VrrpInstance]]:
-        """Each instance of keepalived, with all that compete for its addresses, including itself."""
+        """Each VRRP instance, mapped to the instances that compete for its addresses, including itself."""
         instances = [instance for keepalived in self.keepalived for instance in keepalived.instances]
         return {instance: peers_of(instance, self.keepalived) for instance in instances}
 
@@ -149,7 +155,7 @@ class Deployment:
             own = [str(address.ip) for address in host.addresses]
             names = [host.name, *own, *(name for name, address in stack.names.items() if address in own)]
             hosts |= dict.fromkeys(names, host.name)
-            if stack.is_by_host:  # otherwise the lab may have chosen the addresses
+            if stack.is_by_host:  # Otherwise, the lab may have invented the addresses.
                 stated |= dict.fromkeys(names, own)
         stated |= {name: [address] for name, address in stack.stated_names.items()}
         return AddressBook(stated, hosts, list(self._named_members()))
@@ -207,7 +213,7 @@ class Deployment:
 
     @cached_property
     def witness_hosts(self) -> set[str]:
-        """The hosts whose PostgreSQL is repmgr's witness. It accepts writes, but holds none of the data."""
+        """The hosts whose PostgreSQL is a repmgr witness. A witness accepts writes, but holds none of the data."""
         return {node.settings.host for node in self.repmgr_nodes if node.is_witness} - {""}
 
     @cached_property
@@ -237,7 +243,7 @@ class Deployment:
 
     @cached_property
     def haproxy(self) -> list[HaproxyConfig]:
-        """Each HAProxy that runs, even if several have the same file."""
+        """The configuration of each HAProxy service. Services that share a file are listed separately."""
         services = [service for service in self.running("haproxy") if service.config]
         if not services:
             return []
@@ -246,7 +252,7 @@ class Deployment:
 
     @cached_property
     def _endpoints(self) -> ClusterEndpoints:
-        """Where a proxy finds the cluster: at its nodes, and at the poolers that have hosts of their own."""
+        """The endpoints at which a proxy reaches the cluster: the nodes, and the poolers on separate hosts."""
         endpoints = [NodeEndpoint(node.name, node.host, node.port, node.api_port) for node in self.nodes]
         node_hosts = {self.addresses.hosts.get(node.host) for node in self.nodes}
         ports = {pooler.listen_port for pooler in self.pgbouncer}
@@ -282,7 +288,7 @@ class Deployment:
 
     @cached_property
     def node_count(self) -> int:
-        """The number of PostgreSQL servers, or 0 if there may be more than the files show."""
+        """The number of PostgreSQL servers, or 0 if the files may not show all of them."""
         count = len({service.host.name for service in self.running("patroni", "postgres")} - {""})
         described = len(self.configured("patroni") or self.configured("repmgrd"))
         has_all_files = described == count and (count > 2 or bool(self.configured("haproxy")))
@@ -290,5 +296,5 @@ class Deployment:
 
     @cached_property
     def data_node_count(self) -> int:
-        """The number of servers without a witness, or 0 if there may be more than the files show."""
+        """The number of servers other than witnesses, or 0 if the files may not show all of them."""
         return max(0, self.node_count - len(self.witness_hosts))

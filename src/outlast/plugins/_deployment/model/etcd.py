@@ -38,20 +38,20 @@ DEFAULTS: Final = {
     "election-timeout": "1000",
 }
 _OWN_OPTIONS: Final = ("initial-advertise-peer-urls", "listen-client-urls", "name")
-"""The file that has one of these is this member's own, rather than one that all members share."""
+"""Options that differ for each member. The file that sets one of them is treated as the member's own file."""
 
 
 @dataclass(eq=False)
 class EtcdMember:
-    """One etcd process.
+    """The effective configuration of one etcd process.
 
     Attributes:
-        options: Those that take effect. Its root is not certain if there may be others.
-        shadowed: The variables whose option is also given as a flag.
-        is_gateway: Whether it runs as ``etcd gateway`` or ``etcd grpc-proxy``.
-        version: The version that its host runs, or "".
-        failure: Why its configuration file does not parse.
-        is_refused: Whether etcd's own parser certainly fails too.
+        options: The options in effect. ``options.root.is_certain`` is False if there may be further options.
+        shadowed: The environment variables whose option is also given as a flag.
+        is_gateway: Whether the process runs as ``etcd gateway`` or ``etcd grpc-proxy``.
+        version: The version of etcd on the member's host, or "".
+        failure: The error from parsing the configuration file, or None.
+        is_refused: Whether etcd's own parser certainly rejects the file too.
     """
 
     options: FileSettings
@@ -77,7 +77,7 @@ class EtcdMember:
         return bool(self[option] and self[option].file) and not has_placeholder(self[option].text)
 
     def is_on(self, option: str) -> bool:
-        """Return a switch, as Go reads one."""
+        """Return whether a boolean option is true, in Go's syntax."""
         return self[option].text.lower() in ("1", "t", "true")
 
     def milliseconds(self, option: str) -> int | None:
@@ -87,27 +87,27 @@ class EtcdMember:
 
     @cached_property
     def peers(self) -> Mapping[str, Sequence[str]]:
-        """The URLs of each member in its ``initial-cluster``."""
+        """The peer URLs that this member's ``initial-cluster`` lists, by member name."""
         return parse_peers(self["initial-cluster"].text)
 
     @property
     def has_literal_peers(self) -> bool:
-        """Whether its ``initial-cluster`` is set, and has no placeholder."""
+        """Whether the member's ``initial-cluster`` is set, and has no placeholder."""
         return bool(self.peers) and self.states_literally("initial-cluster")
 
     @property
     def own_peer_urls(self) -> Sequence[str]:
-        """Its own URLs in ``initial-cluster``."""
+        """The URLs that ``initial-cluster`` lists for this member."""
         return self.peers.get(self["name"].text, ())
 
     @property
     def joined_later(self) -> bool:
-        """Whether it was added to a cluster that was already running."""
+        """Whether the member was added to a cluster that was already running."""
         return self.value("initial-cluster-state") == "existing"
 
     @property
     def votes(self) -> bool:
-        """Whether it is a member of the cluster, and not a proxy for it."""
+        """Whether the process is a voting member of the cluster, rather than a proxy or a gateway."""
         return not self.is_gateway and self["proxy"].word not in ("on", "readonly")
 
 
@@ -121,7 +121,7 @@ def member_of(service: HostService) -> EtcdMember:
             name: replace(at, is_certain=False) for name, at in exported if at.key.startswith("ETCD_")
         }
     flags = dict(command.flags(SWITCHES))
-    # A flag that only passes a variable on is corrected where that variable is set.
+    # If a flag only passes a variable's value on, point to the variable, because that is where a fix belongs.
     passed_on = {
         name: at for name, at in variables.items() if name in flags and flags[name].value == at.value
     }
@@ -141,12 +141,12 @@ def member_of(service: HostService) -> EtcdMember:
 
 
 def members_in(source: Source) -> list[EtcdMember]:
-    """Return the members that a file describes by itself. A Compose file can have several."""
+    """Return the members that a file describes when read in isolation. A Compose file can describe several."""
     if not any(line.startswith("services:") for line in source.text.split("\n")):
         return [member_in(source)]
     try:
         return [EtcdMember(options) for options in read_compose_file(source)]
-    except ConfigError:  # Compose accepts tags that plain YAML lacks
+    except ConfigError:  # This is not reported, because Compose accepts tags that plain YAML lacks.
         return []
 
 
@@ -186,7 +186,8 @@ def _from_options(options: Mapping[str, FileSetting], *, is_complete: bool) -> E
 def latest_list(members: Sequence[EtcdMember]) -> EtcdMember | None:
     """Return the member whose ``initial-cluster`` best describes the cluster as it is now.
 
-    etcd reads that option only until it has data. So it is out of date in older members once one was added or replaced.
+    etcd reads that option only on a member's first start. After a member is added or replaced, the older
+    members' values are therefore out of date.
     """
     names = {member["name"].text for member in members}
     return max(

@@ -50,7 +50,7 @@ class CheckTiming:
 
     @classmethod
     def of(cls, server: Server) -> CheckTiming:
-        """Return a server's timing. A value that cannot be read has its default."""
+        """Return a server's check timing. A missing or invalid option gets HAProxy's default."""
         inter_s = seconds_of(server.option("inter")) or _INTER_S
         return cls(
             inter_s=inter_s,
@@ -62,12 +62,12 @@ class CheckTiming:
 
     @property
     def time_to_mark_up_s(self) -> float:
-        """How long a new primary may stay out of use. ``fastinter`` applies once a check has seen the change."""
+        """The longest time until HAProxy marks a new primary as up. ``fastinter`` applies after the first success."""
         return round(self.downinter_s + (self.rise - 1) * self.fastinter_s, 6)
 
     @property
     def time_to_mark_down_s(self) -> float:
-        """How long a demoted primary may stay in use."""
+        """The longest time until HAProxy marks a demoted primary as down."""
         return round(self.inter_s + (self.fall - 1) * self.fastinter_s, 6)
 
 
@@ -78,7 +78,7 @@ def _count(server: Server, option: str) -> int:
 
 @dataclass(frozen=True, slots=True)
 class BoundPort:
-    """A TCP port of a frontend. host: "" for all of the host's IPv4 addresses."""
+    """A TCP port on which a frontend listens. ``host`` is "" for all of the host's IPv4 addresses."""
 
     line: Line
     host: str
@@ -105,8 +105,9 @@ class HaproxyBackend:
     """A backend that leads to the cluster.
 
     Attributes:
-        frontends: The sections that send it clients. A ``listen`` section is its own frontend.
-        asks_for_primary: Whether its check asks for an endpoint at which only the primary answers with 200.
+        frontends: The sections that route clients to this backend. A ``listen`` section is its own frontend.
+        asks_for_primary: Whether the health check requests an endpoint at which only the primary answers with
+            200.
     """
 
     section: Section
@@ -115,42 +116,42 @@ class HaproxyBackend:
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The backend's name."""
         return self.section.name
 
     @property
     def servers(self) -> list[Server]:
-        """Its servers. There is at least one."""
+        """The backend's servers. There is at least one."""
         return self.section.servers
 
     @property
     def selects_primary(self) -> bool:
-        """Whether only the primary passes its check."""
+        """Whether only the primary passes the backend's check."""
         return self.asks_for_primary and not self.section.is_inverted
 
     @property
     def is_meant_for_reads(self) -> bool:
-        """Whether its name mentions reads, and not as in ``read_write``."""
+        """Whether the backend's name suggests reads, excluding names such as ``read_write``."""
         return self.section.is_named_for_reads and "write" not in self.name.lower()
 
     @property
     def closes_sessions(self) -> bool:
-        """Whether every server's sessions end when it is marked down."""
+        """Whether every server has ``on-marked-down``, which closes its sessions when the server is marked down."""
         return all("on-marked-down" in server.options for server in self.servers)
 
     @cached_property
     def ports(self) -> list[BoundPort]:
-        """Where its clients connect."""
+        """The frontend ports that lead to this backend."""
         return [port for frontend in self.frontends for port in bound_ports(frontend)]
 
     @property
     def time_to_mark_up_s(self) -> float:
-        """How long its slowest server may stay out of use once it has become the primary."""
+        """The longest time until HAProxy marks a newly promoted server of this backend as up."""
         return max(CheckTiming.of(server).time_to_mark_up_s for server in self.servers)
 
     @property
     def time_to_drop_primary_s(self) -> float:
-        """How long a backend for reads may use a standby that was promoted, or 0 if it accepts the primary."""
+        """How long a read backend may keep using a standby after its promotion, or 0 if it accepts the primary."""
         if self.section.endpoint.startswith("read-only"):
             return 0
         return max(CheckTiming.of(server).time_to_mark_down_s for server in self.servers)
@@ -162,7 +163,7 @@ class HaproxyConfig:
 
     Attributes:
         alternatives: The configurations for the other outcomes that the files allow.
-        has_all_alternatives: False if there are too many of those to list.
+        has_all_alternatives: False if there are too many outcomes to list.
     """
 
     service: HostService
@@ -174,12 +175,12 @@ class HaproxyConfig:
 
     @property
     def sources(self) -> tuple[Source, ...]:
-        """Its files, in the order in which it loads them."""
+        """The configuration files, in the order in which HAProxy loads them."""
         return _sources_of(self.service)
 
     @cached_property
     def sections(self) -> list[Section]:
-        """The sections of all of its files, without the disabled ones."""
+        """The sections of all of HAProxy's files, without the disabled ones."""
         return [section for section in self.reading.sections if not section.is_disabled]
 
     @cached_property
@@ -189,7 +190,7 @@ class HaproxyConfig:
 
     @cached_property
     def ports(self) -> list[BoundPort]:
-        """All ports on which it accepts clients, for any service."""
+        """All ports on which HAProxy accepts clients, for any service."""
         return [port for frontend in self.frontends for port in bound_ports(frontend)]
 
     @cached_property
@@ -199,7 +200,11 @@ class HaproxyConfig:
 
     @cached_property
     def write_backends(self) -> list[HaproxyBackend]:
-        """The backends that take this cluster's writes. If none selects the primary, those that seem meant to."""
+        """The backends for this cluster's writes.
+
+        These are the backends whose check selects the primary. If there are none, the backends that seem
+        intended for writes are used instead.
+        """
         return [backend for backend in self.backends if backend.selects_primary] or [
             backend
             for backend in self.backends
@@ -218,9 +223,10 @@ class HaproxyConfig:
         ]
 
     def is_for_one_node(self, backend: HaproxyBackend) -> bool:
-        """Return whether a backend lists one server on purpose.
+        """Return whether a backend intentionally lists only one server.
 
-        It does if another node has such a backend too, or if it asks for no role and another one has the writes.
+        That is assumed if another node also has a single-server backend. It is also assumed if the backend's
+        check does not ask for the primary while a multi-server backend handles the writes.
         """
         if len(backend.servers) > 1 or backend.section.is_named_for_writes:
             return False
@@ -236,12 +242,12 @@ class HaproxyConfig:
 
     @property
     def write_backend(self) -> HaproxyBackend | None:
-        """The backend through which clients write. Of several, it is the first with a port."""
+        """The backend through which clients write. If there are several, the first that has a frontend port is used."""
         return min(self.write_backends, key=lambda backend: not backend.ports, default=None)
 
     @property
     def entry_backend(self) -> HaproxyBackend | None:
-        """The backend with a port that is likeliest to take writes, even if nothing shows what its servers are."""
+        """The backend with a frontend port that most likely takes writes, even if its servers are unidentified."""
         unknown = [
             self._backend(section)
             for section in self.sections
@@ -252,20 +258,24 @@ class HaproxyConfig:
 
     @property
     def time_to_mark_up_s(self) -> float:
-        """How long a new primary may wait for its first client."""
+        """The longest time until HAProxy routes clients to a new primary."""
         return max((backend.time_to_mark_up_s for backend in self.write_backends or self.backends), default=0)
 
     @cached_property
     def has_all_files(self) -> bool:
-        """False if HAProxy may load a file that the review does not have, or does not take for one of its own."""
+        """Whether the review has read every file that HAProxy loads.
+
+        This is False if the unit names a missing file, or if a drop-in directory has files that were not read
+        as part of this configuration.
+        """
         host, arguments = self.service.host, haproxy_arguments(self.service.unit, self.service.argv)
         if self.service.has_own_unit and arguments:
             return all(loaded_files([argument], host.files) for argument in arguments)
-        # Some distributions' units load such a directory.
+        # Some distributions' units also load a drop-in directory such as /etc/haproxy/conf.d.
         return set(host.matching("*haproxy*.d/*.cfg")) <= set(self.service.more_configs)
 
     def is_older_than(self, version: str) -> bool:
-        """Return whether it is known to precede a version. An unknown version counts as a current one."""
+        """Return whether HAProxy is known to be older than ``version``. An unknown version counts as current."""
         stated = self.service.host.versions.get("haproxy", "")
         return bool(stated) and is_older(stated, version)
 
@@ -278,14 +288,17 @@ class HaproxyConfig:
         return HaproxyBackend(section, frontends, self._asks_for_primary(section))
 
     def _asks_for_primary(self, backend: Section) -> bool:
-        """Patroni looks for these words anywhere in the path, and takes / for /primary."""
+        """Return whether a backend's health check asks for the primary.
+
+        Patroni looks for the words in ``WRITE_PATHS`` anywhere in the path, and treats ``/`` as ``/primary``.
+        """
         if backend.path is None or ("standby" in backend.endpoint and not self.is_standby_cluster):
             return False
         return not backend.endpoint or any(path in backend.endpoint for path in WRITE_PATHS)
 
 
 def haproxy_of(service: HostService, cluster: ClusterEndpoints, *, is_standby_cluster: bool) -> HaproxyConfig:
-    """Return a service's likeliest configuration."""
+    """Return a service's configuration for the most likely outcome of its ``.if`` conditions."""
     host = service.host
     variables = tuple(service.unit.environment(host.text).items())
     readings, are_all = _readings(_sources_of(service), variables, host.versions.get("haproxy", ""))

@@ -1,7 +1,8 @@
-"""Decides which of HAProxy's backends lead to one cluster. It may serve others too, even on the same hosts.
+"""Decides which of HAProxy's backends lead to one cluster.
 
-A backend with a mistake still belongs to its cluster, so the backends that fit best are chosen, however badly.
-One that leads to two clusters belongs to the one with most of its enabled servers.
+The same HAProxy may serve other clusters, even on the same hosts. A misconfigured backend still belongs to
+its cluster, so the best-matching backends are chosen even if they match poorly. A backend that leads to two
+clusters belongs to the cluster that has most of its enabled servers.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ class _Agreement(IntEnum):
 
 
 class _BackendFit(NamedTuple):
-    """How well a server fits a node. A greater one fits better."""
+    """How well a backend's server matches a node. A greater tuple is a better match."""
 
     overall: _Agreement
     host: _Agreement
@@ -31,7 +32,7 @@ class _BackendFit(NamedTuple):
 
 
 class NodeEndpoint(NamedTuple):
-    """Where a node answers. host: as ``AddressBook.machine`` spells it."""
+    """The host and ports of a node. ``host`` is in the form that ``AddressBook.machine`` returns."""
 
     name: str
     host: str
@@ -41,7 +42,11 @@ class NodeEndpoint(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ClusterEndpoints:
-    """The addresses by which a proxy can reach one cluster. rivals: the other clusters that the proxy serves."""
+    """The addresses at which a proxy can reach one cluster.
+
+    Attributes:
+        rivals: The other clusters that the same proxy serves.
+    """
 
     nodes: Sequence[NodeEndpoint]
     pooler_ports: Collection[int]
@@ -49,7 +54,7 @@ class ClusterEndpoints:
     rivals: Sequence[ClusterEndpoints] = ()
 
     def own_backends(self, sections: Sequence[Section]) -> list[Section]:
-        """Return the backends that lead to the cluster. If no node is known, all that lead to a database count."""
+        """Return the backends that lead to the cluster. If no node is known, return all database backends."""
         backends = self._possible_backends(sections)
         fits = {backend.at: self._fit(backend) for backend in backends}
         ranking = sorted(set(fits.values()), reverse=True)
@@ -60,9 +65,11 @@ class ClusterEndpoints:
         return [backend for backend in backends if checked & _checked_places(backend)]
 
     def is_named_in(self, sections: Sequence[Section]) -> bool:
-        """Return whether a proxy serves the cluster: a backend that is not another's has one of its hosts.
+        """Return whether a proxy with these sections serves the cluster.
 
-        On a host that clusters share, a node's ports count even in another cluster's backend.
+        That is so if a backend lists one of the cluster's hosts and does not belong to another cluster. On a
+        host that clusters share, a server with exactly a node's ports counts even in another cluster's
+        backend.
         """
         if any(
             self.has_host(server)
@@ -87,7 +94,7 @@ class ClusterEndpoints:
         return [backend for backend in databases if not self._is_foreign(backend, databases)]
 
     def is_database(self, section: Section) -> bool:
-        """Return whether a section is a backend of this or another cluster."""
+        """Return whether a section is an enabled backend for any PostgreSQL cluster."""
         if section.kind not in ("backend", "listen") or section.is_disabled or not section.servers:
             return False
         return section.leads_to in ("postgresql", "pooler") or any(
@@ -102,7 +109,7 @@ class ClusterEndpoints:
         return self._agreement(backend, server) is _Agreement.YES
 
     def strangers(self, backend: Section) -> list[Server]:
-        """Return the servers that are certainly none of the nodes."""
+        """Return the servers of a backend that are certainly not nodes of this cluster."""
         if not self.nodes:
             return []
         return [
@@ -112,12 +119,15 @@ class ClusterEndpoints:
         ]
 
     def is_rivals(self, backend: Section, server: Server) -> bool:
-        """Return whether a server has the host and the ports of another cluster's node, and of none of this one's."""
+        """Return whether a server's host and ports match a node of another cluster, but no node of this cluster."""
         is_theirs = any(rival.has_exactly(backend, server) for rival in self.rivals)
         return is_theirs and not self.has_exactly(backend, server)
 
     def has_exactly(self, backend: Section, server: Server) -> bool:
-        """Return whether a server has a node's host and ports. Behind a pooler, only the check's port shows them."""
+        """Return whether a server has a node's host and ports.
+
+        For a pooler, only the health check's port is compared.
+        """
         check_port = backend.check_port(server)
         for node in self.nodes:
             if self._host_fit(server, node) is not _Agreement.YES:
@@ -130,14 +140,18 @@ class ClusterEndpoints:
         return False
 
     def _is_staged(self, own: Sequence[Server], strangers: Sequence[Server]) -> bool:
-        """Return whether the whole cluster waits, disabled, to replace the one that a backend serves now."""
+        """Return whether this cluster's servers are all disabled in a backend, ready to replace another cluster."""
         live = [server for server in strangers if server.is_enabled]
         if not own or len(live) < len(own) or any(server.is_enabled for server in own):
             return False
         return len(own) > 1 or any(server.host == own[0].host for server in live)
 
     def _is_foreign(self, backend: Section, others: Sequence[Section]) -> bool:
-        """Without the other cluster's files, a better backend for the same role shows that this one is not ours."""
+        """Return whether a backend belongs to another cluster.
+
+        Even without the other cluster's files, that is assumed if at least half of the servers are foreign
+        and another backend for the same role has more of this cluster's nodes.
+        """
         strangers = self.strangers(backend)
         own = [server for server in backend.servers if server not in strangers]
         if self._is_staged(own, strangers):

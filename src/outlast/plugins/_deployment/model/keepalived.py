@@ -30,7 +30,7 @@ _DEFAULTS: Final = {
     "weight": 0,
 }
 PASSWORD_LENGTH: Final = 8
-"""keepalived ignores the rest of ``auth_pass``."""
+"""The number of characters of ``auth_pass`` that keepalived uses. It ignores the rest."""
 _NUMBER: Final = re.compile(r"[-+]?([0-9]{1,9}(\.[0-9]*)?|\.[0-9]+)")
 _NOTIFY: Final = re.compile("notify(_(master|backup|fault|stop|deleted|master_rx_lower_pri))?")
 
@@ -43,7 +43,7 @@ def _setting(statement: KeepalivedStatement, value: str, *, is_certain: bool = T
 
 
 def _settings(owner: KeepalivedStatement, statements: Iterable[KeepalivedStatement]) -> FileSettings:
-    """Return the last value of each keyword. One without an argument is a switch that is on."""
+    """Return the last value of each keyword. A keyword without an argument gets the value ``on``."""
     root = FileSetting("keepalived", owner.file, owner.line, is_certain=owner.is_complete)
     entries = {
         statement.keyword: _setting(statement, statement.argument or "on", is_certain=owner.is_complete)
@@ -71,14 +71,14 @@ def number_of(setting: FileSetting) -> float:
 
 @dataclass(eq=False)
 class VrrpScript:
-    """A ``vrrp_script``. position: its index among the outermost statements."""
+    """A ``vrrp_script`` block. ``position`` is its index among the file's top-level statements."""
 
     statement: KeepalivedStatement
     position: int
 
     @cached_property
     def settings(self) -> FileSettings:
-        """Its keywords."""
+        """The settings in the script's block."""
         return _settings(self.statement, self.statement.block)
 
     @property
@@ -89,7 +89,7 @@ class VrrpScript:
 
     @property
     def time_to_rise_s(self) -> float:
-        """How long it takes to see that its service is back."""
+        """How long the script takes to detect that its service has recovered."""
         return number_of(self.settings["interval"]) * number_of(self.settings["rise"])
 
 
@@ -100,8 +100,8 @@ class TrackedScript:
     Attributes:
         owner: The instance or sync group that has the line.
         script: None if no script has that name.
-        is_defined_late: Whether the script follows its use, so that keepalived does not find it.
-        weight: That on the line, or else the script's own.
+        is_defined_late: Whether the script is defined after this line, so that keepalived does not find it.
+        weight: The weight on this line, or else the weight in the script's definition.
     """
 
     name: FileSetting
@@ -120,16 +120,16 @@ class VrrpInstance:
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The instance's name."""
         return self.statement.argument
 
     @cached_property
     def settings(self) -> FileSettings:
-        """Its keywords, with those of ``authentication``."""
+        """The instance's settings, including the contents of its ``authentication`` block."""
         return _settings(self.statement, [*self.statement.block, *self.statement.inside("authentication")])
 
     def inherited(self, keyword: str) -> FileSetting:
-        """Return a setting that has its default in ``global_defs``."""
+        """Return a setting of the instance, falling back to ``vrrp_<keyword>`` in ``global_defs``."""
         general = self.keepalived.global_settings[f"vrrp_{keyword}"]
         if self.settings[keyword] or not general:
             return self.settings[keyword]
@@ -137,18 +137,18 @@ class VrrpInstance:
 
     @cached_property
     def virtual_addresses(self) -> list[FileSetting]:
-        """The addresses that it announces, each with its prefix if it has one."""
+        """The addresses that the instance announces, each with its prefix if it has one."""
         lines = self.statement.inside("virtual_ipaddress")
         return [_setting(line, line.keyword) for line in lines if _is_address(line.keyword)]
 
     @cached_property
     def addresses(self) -> list[str]:
-        """Those addresses without prefixes."""
+        """The virtual addresses without their prefix lengths."""
         return [address.text.partition("/")[0].lower() for address in self.virtual_addresses]
 
     @property
     def interfaces(self) -> list[FileSetting]:
-        """The interface for its adverts, and those that its addresses name."""
+        """The interface for VRRP adverts, and the interfaces that the virtual addresses name with ``dev``."""
         found = [self.settings["interface"]] if self.settings["interface"] else []
         for line in self.statement.inside("virtual_ipaddress"):
             if "dev" in line.words[:-1]:
@@ -157,28 +157,31 @@ class VrrpInstance:
 
     @property
     def source_address(self) -> str:
-        """The address from which it sends adverts, or "" for that of its interface."""
+        """The source address of the instance's adverts, or "" if it uses the interface's address."""
         return self.settings["unicast_src_ip"].text or self.settings["mcast_src_ip"].text
 
     @property
     def unicast_peers(self) -> list[str]:
-        """The addresses to which it sends adverts. With multicast, there are none."""
+        """The addresses to which the instance sends adverts. With multicast, there are none."""
         return [line.keyword for line in self.statement.inside("unicast_peer")]
 
     @property
     def priority(self) -> float:
-        """Its priority before any weight."""
+        """The configured priority, before any script weights are applied."""
         return number_of(self.settings["priority"])
 
     @property
     def preempts(self) -> bool:
-        """Whether it takes the address from a host with a lower priority. ``state MASTER`` cancels ``nopreempt``."""
+        """Whether the instance takes the address from a host with a lower priority.
+
+        ``state MASTER`` cancels ``nopreempt``.
+        """
         starts_as_master = self.settings["state"].text == "MASTER" or self.priority == OWNER_PRIORITY
         return starts_as_master or not self.settings["nopreempt"]
 
     @property
     def is_strict(self) -> bool:
-        """Whether it keeps to the RFC, which forbids authentication and additional adverts."""
+        """Whether strict RFC compliance is on, which forbids authentication and additional adverts."""
         return (self.settings["strict_mode"] or self.keepalived.global_settings["vrrp_strict"]).is_on
 
     @property
@@ -196,7 +199,7 @@ class VrrpInstance:
 
     @property
     def authentication(self) -> tuple[str, str]:
-        """The type and the password that its adverts carry. Both are "" without authentication."""
+        """The type and the password that the instance's adverts carry. Both are "" without authentication."""
         kind, password = self.settings["auth_type"].text, self.settings["auth_pass"].text
         if kind not in ("PASS", "AH") or not password or self.is_strict or self.version != 2:
             return "", ""
@@ -204,31 +207,34 @@ class VrrpInstance:
 
     @property
     def announces_again(self) -> bool:
-        """Whether neighbours learn the address's holder after two hosts have held it."""
+        """Whether the instance repeats its announcement, so that neighbours relearn the address after a split brain."""
         is_refreshed = number_of(self.inherited("garp_master_refresh")) > 0
         return is_refreshed or self.inherited("higher_prio_send_advert").is_on
 
     @cached_property
     def group(self) -> KeepalivedStatement | None:
-        """The ``vrrp_sync_group`` that lists it."""
+        """The ``vrrp_sync_group`` that lists the instance."""
         return self.keepalived.groups.get(self.name)
 
     @property
     def ignores_weighted_scripts(self) -> bool:
-        """Whether keepalived drops its scripts that have a weight, as in a sync group."""
+        """Whether keepalived ignores the instance's weighted scripts, as it does in a sync group or at priority 255."""
         if self.group and len(_members(self.group)) > 1:
             return not (self.group.all("sync_group_tracking_weight") or self.group.all("global_tracking"))
         return self.priority == OWNER_PRIORITY
 
     @cached_property
     def tracked_scripts(self) -> list[TrackedScript]:
-        """The scripts that it or its group tracks."""
+        """The scripts that the instance or its group tracks."""
         owners = filter(None, (self.statement, self.group))
         return [tracked for owner in owners for tracked in self.keepalived.scripts_tracked_by(owner)]
 
     @property
     def may_track_a_service(self) -> bool:
-        """False if neither it nor its group has a script, process or file whose failure releases the address."""
+        """Whether the instance or its sync group may track a script, process or file that releases the address.
+
+        This is also True if a relevant block could not be parsed completely.
+        """
         owners = [self.statement]
         if self.group:
             names = _members(self.group)
@@ -252,14 +258,14 @@ def _members(group: KeepalivedStatement) -> list[str]:
 
 @dataclass(eq=False)
 class KeepalivedConfig:
-    """The configuration of one keepalived. service: None if the file is on no host."""
+    """The configuration of one keepalived. ``service`` is None if the file is not assigned to a host."""
 
     file: KeepalivedFile
     service: HostService | None = None
 
     @property
     def host_name(self) -> str:
-        """The name of its host, or "" if that is not known."""
+        """The name of keepalived's host, or "" if that is not known."""
         return self.service.host.name if self.service else ""
 
     @cached_property
@@ -270,7 +276,7 @@ class KeepalivedConfig:
 
     @cached_property
     def instances(self) -> list[VrrpInstance]:
-        """Its instances. Of two with one name, the first counts."""
+        """The VRRP instances. If two have the same name, the first is used."""
         by_name: dict[str, VrrpInstance] = {}
         for statement in self.file.root.all("vrrp_instance"):
             by_name.setdefault(statement.argument, VrrpInstance(self, statement))
@@ -283,7 +289,7 @@ class KeepalivedConfig:
 
     @cached_property
     def scripts(self) -> dict[str, VrrpScript]:
-        """Its scripts by name. Of two with one name, the first counts."""
+        """The ``vrrp_script`` blocks, by name. If two have the same name, the first is used."""
         by_name: dict[str, VrrpScript] = {}
         for statement, position in self._positions.items():
             if statement.keyword == "vrrp_script":
@@ -306,25 +312,25 @@ class KeepalivedConfig:
 
     @property
     def commands(self) -> list[FileSetting]:
-        """The commands of its scripts and notifications."""
+        """The commands of keepalived's scripts and notifications."""
         owners = [*self.file.root.all("vrrp_instance"), *self.file.root.all("vrrp_sync_group")]
         lines = [line for owner in owners for line in owner.block if _NOTIFY.fullmatch(line.keyword)]
-        # A further word after a notification names its user.
+        # Only the first argument is the command. A second argument names the user who runs it.
         notifications = [_setting(line, line.argument) for line in lines]
         return [*(script.command for script in self.scripts.values() if script.command), *notifications]
 
     @property
     def virtual_ipv4_addresses(self) -> list[str]:
-        """The IPv4 addresses that it may hold, without prefixes."""
+        """The IPv4 addresses that keepalived may hold, without prefixes."""
         return [
             address for instance in self.instances for address in instance.addresses if ":" not in address
         ]
 
     @property
     def failback_s(self) -> float:
-        """How long it may take to get an address back once its service has returned."""
+        """The longest time that keepalived takes to reclaim an address after the tracked service has recovered."""
         rise_s = max((script.time_to_rise_s for script in self.scripts.values()), default=1)
-        # VRRP waits for three adverts and a skew.
+        # VRRP waits for three advert intervals plus a skew time of up to one more interval.
         waits_s = (
             4 * instance.advert_interval_s + number_of(instance.settings["preempt_delay"])
             for instance in self.instances
@@ -349,7 +355,7 @@ def keepalived_in(source: Source, host_id: str = "") -> KeepalivedConfig:
 
 
 def peers_of(instance: VrrpInstance, configurations: Sequence[KeepalivedConfig]) -> list[VrrpInstance]:
-    """Return the instance of each configuration that shares an address with one, including that one itself."""
+    """Return ``instance``, and one instance from each other configuration that shares an address with it."""
     router_id, peers = number_of(instance.settings["virtual_router_id"]), list[VrrpInstance]()
     for keepalived in configurations:
         if keepalived is instance.keepalived:

@@ -1,4 +1,4 @@
-"""A PostgreSQL server of a deployment, whichever manager it has."""
+"""The model of a PostgreSQL server that is common to all cluster managers."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ class DatabaseNode:
     Attributes:
         manager: ``patroni``, ``repmgr`` or ``pgpool``.
         version: PostgreSQL's major version; see ``servers.major_version``.
-        port_setting: Where the manager's file has its port, unless the manager also makes it listen there.
-        manager_sets_sync: Whether its manager writes synchronous_standby_names.
-        hba: Its pg_hba lines, if they are known.
-        logins: The database and user of each connection that it makes to the primary, by purpose.
+        port_setting: The setting in the manager's file that gives the server's port, or None if the manager
+            itself configures the server to listen on that port.
+        manager_sets_sync: Whether the manager writes synchronous_standby_names.
+        hba: The server's pg_hba lines, if they are known.
+        logins: The database and user of each connection that the node makes to the primary, by purpose.
     """
 
     name: str

@@ -13,9 +13,12 @@ import yaml  # type: ignore[import-untyped]  # comes with Patroni
 from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
 
 _ENUM_BOOLEANS: Final = ("on", "off", "true", "false", "yes", "no", "1", "0")
-"""An enumeration takes these, but not their prefixes."""
+"""The boolean spellings that an ``EnumBool`` parameter accepts. Unlike for a boolean, prefixes are invalid."""
 _HIDDEN_CHOICES: Final = {"replica": ("archive", "hot_standby"), "debug2": ("debug", "info")}
-"""The table lacks the choices that pg_settings hides. An enumeration that has a key also accepts its values."""
+"""The valid choices that pg_settings hides and Patroni's table therefore lacks.
+
+An enumeration whose choices include one of these keys also accepts that key's values.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +27,7 @@ class ParameterType:
 
     Attributes:
         kind: ``Bool``, ``Integer``, ``Real``, ``Enum``, ``EnumBool`` or ``String``.
-        until: The first version to which it does not apply, if there is one.
+        until: The first version to which this type does not apply, if there is one.
     """
 
     kind: str
@@ -35,7 +38,7 @@ class ParameterType:
     choices: tuple[str, ...]
 
     def applies_to(self, version: int | None) -> bool:
-        """Return whether a version has it. Every type applies to an unknown one."""
+        """Return whether this type applies to a major version. Every type applies if the version is None."""
         return version is None or (self.since <= version and (self.until is None or version < self.until))
 
     def objection(self, value: object) -> str:
@@ -68,7 +71,7 @@ def parameter_types() -> Mapping[str, Sequence[ParameterType]]:
     content = (files("patroni") / "postgresql/available_parameters/0_postgres.yml").read_bytes()
     table = yaml.load(
         content, getattr(yaml, "CBaseLoader", yaml.BaseLoader)
-    )  # faster, as it leaves all as text
+    )  # The base loader is faster, because it leaves all values as strings.
     return {
         name.lower(): list(map(_type_of, forms)) for part in table.values() for name, forms in part.items()
     }
@@ -82,7 +85,8 @@ def is_newer_than_table(version: int | None) -> bool:
 
 
 def _type_of(form: Mapping[str, Any]) -> ParameterType:
-    # The table's versions are such as 90600 or 130008. A version counts if any of its releases does.
+    # The table has version numbers such as 90600 or 130008. A major version is included if any of its minor
+    # releases is.
     until = form.get("version_till")
     return ParameterType(
         kind=form["type"],

@@ -40,7 +40,8 @@ _DEFAULTS: Final = {
 class ServerParameters:
     """The parameters of one server, or of a file whose server is not known.
 
-    An accessor applies the default. One that converts returns None for a value that PostgreSQL refuses.
+    The accessors fall back to PostgreSQL's default. Those that convert a value to a boolean or a number
+    return None if PostgreSQL would reject the value.
 
     Attributes:
         has_patroni: Whether Patroni overrides the values with which replication cannot work.
@@ -78,26 +79,26 @@ class ServerParameters:
         return as_number(self.string(name), _unit_of(name))
 
     def seconds(self, name: str) -> float | None:
-        """Return a duration. It is negative for -1, which usually means no limit."""
+        """Return a duration in seconds. The result is negative for -1, which usually means no limit."""
         return as_seconds(self.string(name), _unit_of(name))
 
     def is_older_than(self, version: int) -> bool:
-        """Return whether it is known to precede a major version. All of 9.x count as 9."""
+        """Return whether the server is known to be older than a major version. All 9.x versions count as 9."""
         return self.version is not None and self.version < version
 
     @property
     def archives(self) -> bool:
-        """Whether it archives WAL."""
+        """Whether the server archives WAL."""
         return self.choice("archive_mode") in ("on", "always")
 
     @property
     def decodes(self) -> bool:
-        """Whether it can have logical slots."""
+        """Whether the server can have logical slots."""
         return self.choice("wal_level") == "logical"
 
     @property
     def is_synchronous(self) -> bool:
-        """Whether it has synchronous standbys."""
+        """Whether the server has synchronous standbys."""
         return self.manager_sets_sync or bool(self.string("synchronous_standby_names"))
 
 

@@ -32,14 +32,14 @@ from outlast.plugins._deployment.services import HostService
 from outlast.plugins.postgres.importers.conf_file import version_in
 
 _PACKAGE_PATH: Final = re.compile(r"/(?:postgresql/|pgsql[-/])\d+\b")
-"""How Debian and PGDG name a version. Elsewhere, as in /data/pg12, the number may be the node's."""
+"""Matches the version in Debian's and PGDG's paths. In other paths, such as /data/pg12, it may be a node number."""
 _MAY_ADD_RULES: Final = (
     "bootstrap.method",
     "bootstrap.post_init",
     "bootstrap.post_bootstrap",
     "postgresql.config_dir",
 )
-"""With one of these, pg_hba.conf may hold more than initdb's rules and ``bootstrap.pg_hba``."""
+"""The settings with which pg_hba.conf may hold more than initdb's rules and ``bootstrap.pg_hba``."""
 
 
 @dataclass(eq=False, slots=True, kw_only=True)
@@ -47,9 +47,10 @@ class PatroniNode(DatabaseNode):
     """A server that Patroni manages.
 
     Attributes:
-        dynamic: The live settings. Without them, its own ``bootstrap.dcs`` if that can create the cluster.
-        postgresql: Its effective section of that name.
-        files: Its postgresql.conf and pg_hba.conf, without Patroni's settings.
+        dynamic: The live dynamic settings, if they were given. Otherwise the node's ``bootstrap.dcs`` if the
+            node can create the cluster, or else that of a node that can.
+        postgresql: The effective ``postgresql`` section.
+        files: The node's postgresql.conf and pg_hba.conf, without Patroni's settings.
     """
 
     service: HostService
@@ -62,18 +63,21 @@ class PatroniNode(DatabaseNode):
 
     @property
     def uses_rewind(self) -> bool:
-        """Whether it runs pg_rewind. Any text counts as true."""
+        """Whether the node uses pg_rewind. As in Patroni, any non-empty string counts as true."""
         return bool(self.postgresql["use_pg_rewind"].value)
 
     @property
     def restore_command(self) -> FileSetting:
-        """The command with which it fetches WAL from an archive."""
+        """The command with which the node fetches WAL from an archive."""
         stated = self.postgresql["recovery_conf.restore_command"]
         return stated if stated.text else self.parameters["restore_command"]
 
 
 def local_config(patroni: HostService) -> PatroniLocalConfig:
-    """Return what a service reads in a lab, which may have added variables or adapted a copy. Raises ConfigError."""
+    """Return the configuration that a Patroni service reads in a lab. Raises ConfigError.
+
+    The lab may have added variables to the user's configuration, or adapted a copy of another node's file.
+    """
     settings = read_local_settings(patroni.config_sources(), _variables(patroni))
     return PatroniLocalConfig(settings, patroni.host.versions.get("patroni", ""))
 
@@ -87,16 +91,16 @@ def _variables(patroni: HostService) -> Iterator[FileSetting]:
 
 @dataclass(eq=False)
 class PatroniDeployment:
-    """The Patroni services of a deployment. It has no nodes if there are none.
+    """The Patroni services of a deployment.
 
     ``members`` and ``dynamic`` describe what runs in a lab. ``configs`` and ``nodes`` hold only what the user
     wrote, and leave out a file that does not parse.
 
     Attributes:
-        services: All of them.
-        configured: One for each of the user's files.
+        services: All Patroni services.
+        configured: One service for each of the user's configuration files.
         loose_variables: The names of the variables that may override a loose file.
-        container_variables: Those that certainly do, by the path of that file.
+        container_variables: The variables that certainly override a loose file, by the path of that file.
     """
 
     stack: Stack
@@ -113,16 +117,16 @@ class PatroniDeployment:
 
     @cached_property
     def dynamic(self) -> PatroniDynamicConfig:
-        """What the DCS holds: the live settings, or else those of the node that creates the cluster."""
+        """The dynamic configuration: the live settings, or else ``bootstrap.dcs`` of the bootstrapping node."""
         return self.dynamic_in(self.oldest_version)
 
     def dynamic_in(self, version: str) -> PatroniDynamicConfig:
-        """Return the same for a given release of Patroni, or "" for the newest. Raises ConfigError."""
+        """Return ``dynamic`` as a given release of Patroni reads it, or the newest for "". Raises ConfigError."""
         if self.stack.live_settings:
             return PatroniDynamicConfig(self._read_live(), version)
         members = [replace(member, version=version) for member in self.members.values()]
         seed = PatroniDynamicConfig(founding_seed(members), version)
-        # Patroni then logs an error, and creates the cluster with an empty configuration.
+        # With an invalid timeout, Patroni logs an error and creates the cluster with an empty configuration.
         return PatroniDynamicConfig(founding_seed([]), version) if seed.invalid_timeouts else seed
 
     def parameters_on(self, patroni: HostService) -> FileSettings:
@@ -165,12 +169,16 @@ class PatroniDeployment:
             except YamlLimitError:
                 raise
             except ConfigError:
-                continue  # the rule syntax reports it
+                continue  # The rule `syntax` reports this error.
             found.append(PatroniLocalConfig(settings, service.host.versions.get("patroni", "")))
         return found
 
     def _written_settings(self, service: HostService) -> FileSettings:
-        """Among loose files, only a Compose project tells which node a variable is for. Else its setting is unknown."""
+        """Return a node's settings as the user wrote them, with the overrides from its variables.
+
+        Among loose files, only a Compose project shows which node a variable is for. A setting that any other
+        variable may override is marked as unknown.
+        """
         variables = [variable for variable in _variables(service) if variable.file and self.stack.is_by_host]
         variables += self.container_variables.get(service.host.origin_of(service.config), ())
         settings = read_local_settings(service.config_sources(), variables)
@@ -184,7 +192,7 @@ class PatroniDeployment:
 
     @cached_property
     def nodes(self) -> list[PatroniNode]:
-        """The servers that those configurations describe."""
+        """The servers that ``configs`` describe."""
         services = {service.host.origin_of(service.config): service for service in self.configured}
         return [self._node(services[local.stated.root.file], local) for local in self.configs]
 
@@ -237,13 +245,18 @@ def founding_seed(group: Sequence[PatroniLocalConfig]) -> FileSettings:
 
 
 def _seed_for(local: PatroniLocalConfig, group: Sequence[PatroniLocalConfig]) -> FileSettings:
-    """Return the seed with which a node is reviewed. A value that the first node lacks may never apply."""
+    """Return the ``bootstrap.dcs`` with which a node is reviewed.
+
+    A value that differs from the first bootstrapping node's value is marked as uncertain, because it may
+    never apply.
+    """
     first = founding_seed(group)
     if not local.can_bootstrap:
         return first if first.root else local.seed
     entries: dict[str, FileSetting] = {}
     for key, setting in local.seed.entries.items():
-        if isinstance(setting.path[-1], int):  # a list applies as a whole
+        # A list item is as certain as its list, because a list applies as a whole.
+        if isinstance(setting.path[-1], int):
             is_shared = entries[key.rpartition(".")[0]].is_certain
         else:
             is_shared = isinstance(setting.value, dict) or setting.word == first[key].word
@@ -262,9 +275,10 @@ def _server_files(patroni: HostService, section: FileSettings) -> ServerFiles:
 
 
 def _parameters(section: FileSettings, files: ServerFiles) -> FileSettings:
-    """Return a node's parameters. Patroni's own defaults have no file.
+    """Return a node's effective PostgreSQL parameters. Patroni's built-in defaults have an empty ``file``.
 
-    Patroni overrides postgresql.conf, and ALTER SYSTEM overrides Patroni, except for what is on the command line.
+    Patroni overrides postgresql.conf. ALTER SYSTEM overrides Patroni, except for the parameters that Patroni
+    passes on the command line.
     """
     stated = section.below("parameters")
     forced = (*SHARED_PARAMETERS, *DERIVED_PARAMETERS)
@@ -293,7 +307,8 @@ def _hba(
         return list(files.hba)
     if section["pg_hba"].value:
         return _lines(section.below("pg_hba"))
-    # Only the first node's list is used, and only as an addition to a file that may have more.
+    # Patroni uses bootstrap.pg_hba only from the node that creates the cluster, and appends it to a file that
+    # may have other rules.
     lists = {other.settings["bootstrap.pg_hba"].text for other in group} - {""}
     is_all = len(lists) == 1 and not any(local.settings[key] for key in _MAY_ADD_RULES)
     appended = _lines(local.settings.below("bootstrap.pg_hba"))

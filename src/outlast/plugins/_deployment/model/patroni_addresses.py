@@ -20,11 +20,11 @@ class AddressFlaw(Enum):
     """Why the other nodes may not reach an advertised address."""
 
     LOCAL = auto()
-    """It is a loopback address or a wildcard."""
+    """The advertised address is a loopback address or a wildcard."""
     SHARED = auto()
-    """Another node advertises it too, and it is not this node's own."""
+    """Another node advertises the same address, and the address does not belong to this node."""
     NOT_LISTENING = auto()
-    """It is this node's own, but the server does not listen on it."""
+    """The address belongs to this node, but the server does not listen on it."""
     OTHER_HOST = auto()
     """The server listens on another address, which address translation may explain."""
     OTHER_PORT = auto()
@@ -34,10 +34,11 @@ class PatroniAddress:
     """The settings ``listen`` and ``connect_address`` of PostgreSQL or of the REST API.
 
     Attributes:
-        listen_hosts, written_host: As they are spelt in the file. The other hosts are from ``AddressBook.machine``.
-        peer_hosts: What the other nodes advertise.
+        listen_hosts, written_host: The listening and advertised hosts as written in the file. All other host
+            attributes are normalised by ``AddressBook.machine``.
+        peer_hosts: The hosts that the other nodes advertise.
         own_host: The node's address, judging by its other settings, or "".
-        twin: Another node's ``connect_address`` that has the same text.
+        twin: Another node's ``connect_address`` that has the same text, or None.
     """
 
     def __init__(
@@ -67,7 +68,11 @@ class PatroniAddress:
         self.flaw = self._find_flaw() if self.connect.is_certain else None
 
     def _host_in(self, setting: FileSetting) -> str:
-        """Patroni takes what follows the last colon for the port, even in an IPv6 address without brackets."""
+        """Return the normalised host of a setting.
+
+        Like Patroni, this treats the text after the last colon as the port, even in an IPv6 address without
+        brackets.
+        """
         return self._book.machine(host_and_port(setting.text)[0])
 
     def _find_flaw(self) -> AddressFlaw | None:
@@ -85,7 +90,11 @@ class PatroniAddress:
 
     @property
     def host(self) -> str:
-        """The node's host, or "". A flaw is looked past, so that other files are compared with what was meant."""
+        """The node's host, or "" if it is not known.
+
+        If the advertised address has a flaw, this is the likely intended host, so that other files are
+        compared with that.
+        """
         if not self.connect.is_certain:
             return ""
         if self.flaw in (AddressFlaw.LOCAL, AddressFlaw.SHARED):
@@ -96,7 +105,7 @@ class PatroniAddress:
 
     @property
     def port(self) -> int | None:
-        """The port at which other hosts reach the server, if it is known."""
+        """The port at which other hosts reach the server, or None if that is not known."""
         if not self.connect.is_certain:
             return None
         is_direct = self.bound_host == self.advertised_host and bool(self.listen)

@@ -40,7 +40,10 @@ SHARED_PARAMETERS: Final[Mapping[str, object]] = {
     "max_worker_processes": 8,
     "wal_log_hints": "on",
 }
-"""The parameters that only the DCS can set, with Patroni's defaults. Each wal_keep setting follows from the other."""
+"""The parameters that only the DCS can set, with Patroni's defaults.
+
+The two wal_keep settings have no default here, because Patroni derives each from the other.
+"""
 DERIVED_PARAMETERS: Final = ("listen_addresses", "port", "cluster_name")
 """Patroni computes these from ``listen`` and ``scope``."""
 LEAST_PARAMETERS: Final = {
@@ -90,11 +93,11 @@ def _seconds(value: Any) -> int | None:
 
 @dataclass(eq=False)
 class PatroniDynamicConfig:
-    """A ``bootstrap.dcs``, or the output of ``patronictl show-config``.
+    """Patroni's dynamic configuration, from ``bootstrap.dcs`` or the output of ``patronictl show-config``.
 
     Attributes:
-        stated: As written. The value of its root is the whole section.
-        version: The release of Patroni that reads it, or "" for the newest.
+        stated: The settings as written. ``stated.root.value`` holds the whole section.
+        version: The release of Patroni that reads the settings, or "" for the newest.
     """
 
     stated: FileSettings
@@ -107,17 +110,17 @@ class PatroniDynamicConfig:
 
     @property
     def document(self) -> Mapping[str, Any]:
-        """The section as it is stored in the DCS."""
+        """The dynamic configuration as the DCS stores it."""
         return self.stated.root.value if isinstance(self.stated.root.value, dict) else {}
 
     @cached_property
     def ignored(self) -> list[IgnoredSetting]:
-        """The settings that this release does not know."""
+        """The settings that the Patroni release ``version`` does not know."""
         return ignored_settings(self.stated, DYNAMIC_SETTINGS, self.version)
 
     @cached_property
     def settings(self) -> FileSettings:
-        """The settings that this release reads."""
+        """The settings that the Patroni release ``version`` reads."""
         return without_ignored(self.stated, self.ignored)
 
     @property
@@ -148,7 +151,7 @@ class PatroniDynamicConfig:
 
     @property
     def has_failsafe(self) -> bool:
-        """Whether the primary stays up without the DCS while it reaches all members."""
+        """Whether ``failsafe_mode`` is on, so that the primary survives a DCS outage while it reaches all members."""
         return self._is_on("failsafe_mode")
 
     @property
@@ -170,12 +173,12 @@ class PatroniDynamicConfig:
 
     @property
     def is_quorum(self) -> bool:
-        """Whether any standbys may confirm a commit."""
+        """Whether quorum commit is on, in which any of the standbys may confirm a commit."""
         return self.settings["synchronous_mode"].word == "quorum" and not self.is_standby_cluster
 
     @property
     def is_strict(self) -> bool:
-        """Whether synchronous_mode_strict is on. It has an effect only in synchronous mode."""
+        """Whether synchronous_mode_strict is on. The setting has an effect only in synchronous mode."""
         return self._is_on("synchronous_mode_strict")
 
     @property
@@ -190,7 +193,7 @@ class PatroniDynamicConfig:
 
     @property
     def maximum_lag_on_syncnode_bytes(self) -> int:
-        """The lag at which a synchronous standby is replaced, if it is positive."""
+        """The lag at which a synchronous standby is replaced. A value of 0 or less disables replacement."""
         return self._integer("maximum_lag_on_syncnode", -1)
 
     @property
@@ -200,7 +203,7 @@ class PatroniDynamicConfig:
 
     @property
     def primary_stop_timeout_s(self) -> int:
-        """How long the primary may take to stop, if it is positive."""
+        """How long the primary may take to stop. A value of 0 or less means no limit."""
         return self._renamed_integer("stop_timeout", 0)
 
     @property
@@ -215,12 +218,12 @@ class PatroniDynamicConfig:
 
     @property
     def has_logical_slots(self) -> bool:
-        """Whether it lists a logical slot, which Patroni keeps on every node."""
+        """Whether the configuration lists a logical slot, which Patroni keeps on every node."""
         return bool(self.logical_slots)
 
     @property
     def logical_slots(self) -> list[str]:
-        """The names of the logical slots that it lists."""
+        """The names of the logical slots that the configuration lists."""
         keys = self.settings.below("slots").entries
         return [key.removesuffix(".plugin") for key in keys if key.endswith(".plugin")]
 

@@ -1,4 +1,4 @@
-"""What a node's own files and variables tell its Patroni.
+"""A Patroni node's local configuration, from its files and its environment variables.
 
 Source: Patroni's config.py, tags.py and watchdog/base.py, and the constructors in its package dcs.
 """
@@ -59,7 +59,7 @@ _ENDPOINT_KEYS: Final = {
     "raft": ("partner_addrs",),
     "zookeeper": ("hosts",),
 }
-"""The first of these that a section has counts."""
+"""The keys that can give the endpoints of each DCS. Patroni uses the first key that the section has."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,9 +67,10 @@ class DcsEndpoint:
     """Where Patroni connects to its DCS.
 
     Attributes:
-        port: None if it is not a number.
+        port: The port, or None if it is not a number.
         scheme: ``http`` or ``https``, or "" for ZooKeeper and Raft.
-        at: The setting that lists it. It has no value for Consul's default, which is the local agent.
+        at: The setting that lists the endpoint. The setting has no value for Consul's default, which is the
+            local agent.
     """
 
     host: str
@@ -92,27 +93,27 @@ class PatroniLocalConfig:
 
     @property
     def document(self) -> Mapping[str, Any]:
-        """Its files and variables as one document."""
+        """The node's files and variables as one document."""
         return self.stated.root.value or {}
 
     @cached_property
     def ignored(self) -> list[IgnoredSetting]:
-        """The settings that this release does not know."""
+        """The settings that the node's Patroni release does not know."""
         return ignored_settings(self.stated, NODE_SETTINGS, self.version)
 
     @cached_property
     def settings(self) -> FileSettings:
-        """The settings that this release reads."""
+        """The settings that the node's Patroni release reads."""
         return without_ignored(self.stated, self.ignored)
 
     @property
     def name(self) -> FileSetting:
-        """The member's name, which old files have in the section ``postgresql``."""
+        """The member's name. Old files have it in the section ``postgresql``."""
         return self.settings["name"] or self.settings["postgresql.name"] or self.settings["name"]
 
     @property
     def citus_group(self) -> int | None:
-        """Its group, or None if it has no valid section ``citus``."""
+        """The node's Citus group, or None if the ``citus`` section is missing or invalid."""
         group, database = self.settings["citus.group"].value, self.settings["citus.database"].value
         return group if isinstance(group, int) and isinstance(database, str) else None
 
@@ -128,14 +129,14 @@ class PatroniLocalConfig:
 
     @property
     def dcs_kind(self) -> str:
-        """The section that names its DCS, such as ``etcd3``, or ""."""
+        """The section that names the node's DCS, such as ``etcd3``, or ""."""
         if self.settings["zookeeper.exhibitor"]:
             return "exhibitor"
         return next((section for section in DCS_SECTIONS if self.settings[section]), "")
 
     @cached_property
     def dcs_endpoints(self) -> list[DcsEndpoint]:
-        """The members or proxies that it connects to first. For Raft, these include the node itself."""
+        """The members or proxies that the node connects to first. For Raft, these include the node itself."""
         kind = self.dcs_kind
         section = self.settings.below(kind)
         key = next((key for key in _ENDPOINT_KEYS.get(kind, ()) if section[key]), "host")
@@ -165,7 +166,10 @@ class PatroniLocalConfig:
         return list({(endpoint.host, endpoint.port): endpoint for endpoint in endpoints}.values())
 
     def barring_tag(self, role: Literal["failover", "sync"]) -> FileSetting | None:
-        """Return the tag that keeps it from being promoted or synchronous. Any text counts as true."""
+        """Return the tag that bars the node from promotion or from being a synchronous standby, or None.
+
+        As in Patroni, any non-empty string counts as true.
+        """
         switch, priority = self.settings[f"tags.no{role}"], self.settings[f"tags.{role}_priority"]
         if switch:
             return switch if switch.value else None
@@ -174,34 +178,34 @@ class PatroniLocalConfig:
 
     @property
     def may_lead(self) -> bool:
-        """Whether its tags allow a promotion."""
+        """Whether the node's tags allow a promotion."""
         return self.barring_tag("failover") is None
 
     @property
     def streams(self) -> bool:
-        """Whether it uses streaming replication as a standby."""
+        """Whether the node uses streaming replication as a standby."""
         return not parse_bool(self.settings["tags.nostream"].value)
 
     @property
     def watchdog_mode(self) -> Literal["required", "automatic", "off"]:
-        """How it uses a watchdog."""
+        """The watchdog mode, which is ``automatic`` by default."""
         if "watchdog.mode" not in self.settings.entries:
             return "automatic"
         return parse_watchdog_mode(self.settings["watchdog.mode"].value)
 
     @property
     def watchdog_device(self) -> str:
-        """The path of its watchdog."""
+        """The path of the node's watchdog."""
         return self.settings["watchdog.device"].text or DEFAULT_WATCHDOG
 
     def watchdog_timeout_s(self, ttl_s: int) -> int:
-        """Return after how long the watchdog resets the host."""
+        """Return the time after which the watchdog resets the host, in seconds."""
         margin_s = self.settings["watchdog.safety_margin"].number(5)
         return ttl_s // 2 if margin_s == -1 else ttl_s - margin_s
 
     @property
     def port(self) -> int:
-        """The port on which its PostgreSQL listens."""
+        """The port on which the node's PostgreSQL listens."""
         return split_address(self.settings["postgresql.listen"].text, None)[1] or 5432
 
     @property
@@ -212,13 +216,13 @@ class PatroniLocalConfig:
 
     @property
     def has_old_logins(self) -> bool:
-        """Whether its roles are in the section ``postgresql`` itself, as before Patroni 1.0."""
+        """Whether the node's roles are in the section ``postgresql`` itself, as before Patroni 1.0."""
         roles = ("superuser", "replication", "pg_rewind")
         is_new = any(key.startswith("postgresql.authentication") for key in self.settings.entries)
         return not is_new and any(self.settings[f"postgresql.{role}"] for role in roles)
 
     def login(self, role: str) -> FileSettings:
-        """Return the user name, the password and the other options of one of its ``ROLES``."""
+        """Return the user name, the password and the other options of one of the node's ``ROLES``."""
         section = "postgresql" if self.has_old_logins else "postgresql.authentication"
         old_rewind = self.settings.below("postgresql.pg_rewind")
         if role == "superuser" and old_rewind.root and not self.settings[f"{section}.superuser"]:
@@ -227,7 +231,10 @@ class PatroniLocalConfig:
 
     @cached_property
     def seed(self) -> FileSettings:
-        """What it writes to the DCS if it creates the cluster. The root has no value if it has nothing to write."""
+        """The ``bootstrap.dcs`` settings that the node writes to the DCS if it creates the cluster.
+
+        ``root.value`` is None if the node has no such settings.
+        """
         seed = self.settings.below("bootstrap.dcs")
         if self.citus_group is not None and "synchronous_mode" not in seed.entries:
             mode = "quorum" if not self.version or QUORUM_MODE.is_known_to(self.version) else True
@@ -238,13 +245,14 @@ class PatroniLocalConfig:
 
     @property
     def can_bootstrap(self) -> bool:
-        """Whether it creates the cluster when the DCS is empty. Otherwise it waits for a leader."""
+        """Whether the node can create the cluster when the DCS is empty. Other nodes wait for a leader."""
         return self.may_lead and isinstance(self.seed.root.value, dict)
 
     def postgresql(self, dynamic: PatroniDynamicConfig) -> FileSettings:
-        """Return its effective section ``postgresql``. A key in its own file replaces that of the DCS.
+        """Return the node's effective ``postgresql`` section. A key in the node's file replaces the key in the DCS.
 
-        ``parameters`` are merged instead. Those that Patroni ignores are left out, and its defaults are not added.
+        The ``parameters`` of both are merged instead. Parameters that Patroni ignores are left out, and
+        Patroni's defaults are not added.
         """
         own, shared = self.settings.below("postgresql"), dynamic.settings.below("postgresql")
         own.entries.pop("use_slots", None)

@@ -35,7 +35,7 @@ _COMMIT_MODE: Final = re.compile(r"(?i)\bsynchronous_commit(?:\s+to\s|\s*=|'\s*,
 
 @dataclass(frozen=True, slots=True)
 class PooledDatabase:
-    """A line of ``[databases]``. Its place has no value, because the options may hold a password."""
+    """An entry of ``[databases]``. ``at`` carries no value, because the options may hold a password."""
 
     name: str
     at: FileSetting
@@ -43,42 +43,42 @@ class PooledDatabase:
 
     @property
     def host(self) -> str:
-        """Its server, a list of servers, or "" for the default socket."""
+        """The server's host, a list of hosts, or "" for the default Unix socket."""
         return self.options.get("host", "")
 
     @property
     def port(self) -> int | None:
-        """Its server's port, or None if that is not a number."""
+        """The port of the PostgreSQL server, or None if that is not a number."""
         stated = self.options.get("port", str(_SERVER_PORT))
         return int(stated) if re.fullmatch("[0-9]{1,5}", stated) else None
 
     @property
     def dbname(self) -> str:
-        """Its name on the server."""
+        """The database's name on the PostgreSQL server."""
         return self.options.get("dbname", self.name)
 
     @property
     def is_named_for_reads(self) -> bool:
-        """Whether its name mentions reads, reports or a standby."""
+        """Whether the database's name mentions reads, reports or a standby."""
         return _READ_NAME.search(self.name) is not None
 
     @property
     def commit_mode(self) -> str:
-        """The value that its ``connect_query`` gives synchronous_commit, or ""."""
+        """The value that the database's ``connect_query`` gives synchronous_commit, or ""."""
         modes = _COMMIT_MODE.findall(self.options.get("connect_query", ""))
         return "".join(modes[-1:])
 
 
 @dataclass(eq=False)
 class PgbouncerConfig:
-    """The configuration of one PgBouncer. service: None if the file is on no host."""
+    """The configuration of one PgBouncer. ``service`` is None if the file is not assigned to a host."""
 
     file: PgbouncerFile
     service: HostService | None = None
 
     @property
     def host_name(self) -> str:
-        """The name of its host, or "" if that is not known."""
+        """The name of PgBouncer's host, or "" if that is not known."""
         return self.service.host.name if self.service else ""
 
     @cached_property
@@ -93,7 +93,7 @@ class PgbouncerConfig:
 
     @cached_property
     def settings(self) -> FileSettings:
-        """The value of each general setting that counts. Its root is the last header of that section."""
+        """The effective settings of the ``[pgbouncer]`` section. ``root`` points to the section's last header."""
         root, entries = FileSetting("pgbouncer", self.file.file, 1), dict[str, FileSetting]()
         for line in self._lines_of(GENERAL):
             if line.name == HEADER:
@@ -105,7 +105,7 @@ class PgbouncerConfig:
 
     @property
     def reset_settings(self) -> list[str]:
-        """The general settings that a later header has set back to their defaults."""
+        """The general settings that a repeated ``[pgbouncer]`` header has reset to their defaults."""
         stated = dict.fromkeys(line.name for line in self._lines_of(GENERAL) if line.is_setting)
         return [name for name in stated if name not in self.settings.entries]
 
@@ -123,22 +123,22 @@ class PgbouncerConfig:
 
     @property
     def listen_port(self) -> int:
-        """The port for its clients."""
+        """The port on which PgBouncer accepts clients."""
         return int(self._number("listen_port"))
 
     @property
     def listen_addresses(self) -> list[str]:
-        """The addresses for its clients. Without any, it has only a Unix socket."""
+        """The addresses on which PgBouncer listens. If there are none, it has only a Unix socket."""
         return self._names("listen_addr")
 
     @property
     def login_retry_s(self) -> float:
-        """How long it refuses clients after a connection to the server has failed."""
+        """How long PgBouncer refuses clients after a connection to the server has failed."""
         return self._number("server_login_retry")
 
     @property
     def console_users(self) -> list[str]:
-        """The users of its own console."""
+        """The users who may use PgBouncer's admin console."""
         return [*self._names("admin_users"), *self._names("stats_users")]
 
     @property
@@ -165,7 +165,7 @@ class PgbouncerConfig:
 
     @property
     def has_auth_user(self) -> bool:
-        """Whether it runs ``auth_query`` for any database."""
+        """Whether PgBouncer runs ``auth_query`` for any database."""
         in_databases = any("auth_user" in database.options for database in self.databases.values())
         return in_databases or bool(self.value("auth_user"))
 
@@ -184,7 +184,7 @@ class PgbouncerConfig:
 
     @property
     def listed_users(self) -> dict[str, str]:
-        """The password or hash of each user in that file."""
+        """The password or hash of each user in ``auth_file``."""
         return auth_file_entries(self.auth_file.text) if self.auth_file else {}
 
 

@@ -45,14 +45,14 @@ _USUAL_BACKEND_PORT: Final = 5432
 
 
 def _number(setting: FileSetting, key: str) -> int:
-    """Return an integer, or the default of a key. A duration is in seconds."""
+    """Return a setting as an integer, or else the default for ``key``. A duration is in seconds."""
     number = as_number(setting.text, "s")
     return int(DEFAULTS.get(key, 0) if number is None else number)
 
 
 @dataclass(frozen=True, slots=True)
 class PgpoolBackend:
-    """A PostgreSQL server behind Pgpool-II. number: the suffix of its settings."""
+    """A PostgreSQL server behind Pgpool-II. ``number`` is the suffix of its settings, as in ``backend_port0``."""
 
     number: int
     settings: FileSettings
@@ -62,41 +62,41 @@ class PgpoolBackend:
 
     @property
     def host(self) -> str:
-        """Its name or address."""
+        """The server's name or address."""
         return self["backend_hostname"].text
 
     @property
     def port(self) -> int:
-        """Its port."""
+        """The server's port."""
         return self["backend_port"].number(_USUAL_BACKEND_PORT)
 
     @property
     def has_known_port(self) -> bool:
-        """Whether its port is a number or the default, and not something that a script fills in."""
+        """Whether the server's port is a number or the default, and not something that a script fills in."""
         port = self["backend_port"]
         return port.text.isdigit() if port else port.is_certain
 
     @property
     def flags(self) -> set[str]:
-        """The words of its ``backend_flag``."""
+        """The flags in the server's ``backend_flag`` setting."""
         return set(self["backend_flag"].text.split("|"))
 
     @property
     def has_weight(self) -> bool:
-        """Whether load balancing sends reads to it."""
+        """Whether the server has a positive weight, so that load balancing sends reads to it."""
         return bool(re.match(r"[0.]*[1-9]", self["backend_weight"].text))
 
     def health_setting(self, key: str) -> FileSetting:
-        """Return a setting of its health check. Its own overrides the one for all servers."""
+        """Return a health check setting. The per-server setting overrides the setting for all servers."""
         return self[key] or self.settings[key]
 
     def health_value(self, key: str) -> int:
-        """Return that setting's number, or its default. A duration is in seconds."""
+        """Return ``health_setting(key)`` as a number, or the default. A duration is in seconds."""
         return _number(self.health_setting(key), key)
 
     @property
     def detection_s(self) -> int:
-        """The longest time that its health check takes to give up on it."""
+        """The longest time that the health check takes to declare the server down."""
         attempt_s = self.health_value("health_check_timeout") + self.health_value("health_check_retry_delay")
         attempts = 1 + self.health_value("health_check_max_retries")
         return self.health_value("health_check_period") + attempts * attempt_s
@@ -115,7 +115,7 @@ class PgpoolInstance:
 
     @classmethod
     def as_run(cls, service: HostService) -> PgpoolInstance:
-        """Return the instance as a lab runs it, which may be with further lines."""
+        """Return the instance as a lab runs it, including any settings that the lab has added."""
         host = service.host
         return cls(settings_from(service.settings(), "pgpool", host.origin_of(service.config), host.name))
 
@@ -131,7 +131,7 @@ class PgpoolInstance:
         return _number(self[key], key)
 
     def is_on(self, key: str) -> bool:
-        """Return a switch, or its default. Pgpool-II takes a word that it does not know for on."""
+        """Return a boolean setting, or its default. Pgpool-II treats an unknown word as on."""
         is_on = as_boolean(self.value(key))
         if is_on is None:
             return self[key].text.isalnum()
@@ -147,27 +147,27 @@ class PgpoolInstance:
 
     @cached_property
     def backends(self) -> list[PgpoolBackend]:
-        """Its servers."""
+        """The PostgreSQL servers behind this instance."""
         return [PgpoolBackend(number, self.settings) for number in self.numbered("backend_hostname")]
 
     @property
     def watchdog_members(self) -> dict[int, FileSetting]:
-        """The host of each member of its watchdog, by its ID. Releases before 4.2 have no such list."""
+        """The host of each watchdog member, by the member's ID. Releases before 4.2 have no such list."""
         return self.numbered("hostname") if self.is_on("use_watchdog") else {}
 
     @property
     def virtual_address(self) -> FileSetting:
-        """The address that its watchdog moves. Releases before 4.4 spell the setting with capitals."""
+        """The virtual address that the watchdog moves. Releases before 4.4 spell the setting ``delegate_IP``."""
         return self["delegate_IP"] or self["delegate_ip"]
 
     @property
     def uses_streaming(self) -> bool:
-        """Whether it expects one primary and its standbys."""
+        """Whether Pgpool-II expects one primary and its standbys."""
         return self.value("backend_clustering_mode").lower() == "streaming_replication"
 
     @property
     def has_failover_command(self) -> bool:
-        """Whether it runs a command that may promote a standby."""
+        """Whether Pgpool-II runs a command that may promote a standby."""
         command = self["failover_command"].text
         return bool(command.strip()) and not does_nothing(command)
 
@@ -182,7 +182,7 @@ class PgpoolInstance:
         return has_writer and all("DISALLOW_TO_FAILOVER" in own for own in flags)
 
     def delays(self) -> Iterator[tuple[str, float]]:
-        """Yield the waits before it replaces a primary or the watchdog's leader, each with its seconds."""
+        """Yield the name and the seconds of each wait before Pgpool-II replaces a primary or the watchdog's leader."""
         backends = self.backends or [PgpoolBackend(0, self.settings)]
         yield "Pgpool-II's health checks", max(backend.detection_s for backend in backends)
         if self.is_on("use_watchdog"):
@@ -191,7 +191,7 @@ class PgpoolInstance:
     def database_node(
         self, backend: PgpoolBackend, server: ServerFiles, addresses: AddressBook
     ) -> DatabaseNode:
-        """Return one of its servers. server: the files on that host."""
+        """Return the model of one backend server. ``server`` holds the PostgreSQL files on the backend's host."""
         return DatabaseNode(
             name=backend.host,
             host=addresses.machine(backend.host),
@@ -206,7 +206,7 @@ class PgpoolInstance:
 
 
 def node_id_of(service: HostService) -> FileSetting:
-    """Return the content of the file ``pgpool_node_id``, which tells an instance its place in the watchdog."""
+    """Return the content of the file ``pgpool_node_id``, which is the instance's ID in the watchdog."""
     file = service.host.files.get(posixpath.join(posixpath.dirname(service.config), "pgpool_node_id"))
     if file is None or not file.origin:
         return FileSetting("pgpool_node_id", "")

@@ -1,6 +1,6 @@
-"""The values that Pgpool-II's settings take. Source: its pool_config_variables.c, in releases 4.2 to 4.7.
+"""The values that Pgpool-II's settings accept. Source: its pool_config_variables.c, in releases 4.2 to 4.7.
 
-A word that any of those releases or an older one takes is accepted.
+A value counts as valid if any of those releases, or an older release, accepts it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _MISSPELLING_LIKENESS: Final = 0.8
 
 
 class PgpoolInteger(NamedTuple):
-    """The limits of an integer. unit: that of a value that names none, or "" if it takes no unit."""
+    """The limits of an integer setting. ``unit`` is the default unit, or "" if the setting takes no unit."""
 
     unit: str = ""
     least: int = 0
@@ -31,7 +31,7 @@ class PgpoolInteger(NamedTuple):
 
     @property
     def description(self) -> str:
-        """The values that it takes, in words."""
+        """A description of the accepted values, for messages."""
         limits = f"of at least {self.least}" if self.most >= _INT_MAX else f"from {self.least} to {self.most}"
         if not self.unit:
             return f"a whole number {limits}, without a unit"
@@ -59,7 +59,7 @@ NUMBERED_INTEGERS: Final = {
 }
 """The integers whose names end in the number of a server or a member."""
 INTEGERS: Final = {
-    **dict.fromkeys(_HEALTH_INTEGERS, _COUNT),  # only the setting for one server takes a unit
+    **dict.fromkeys(_HEALTH_INTEGERS, _COUNT),  # Only the per-server form of these settings accepts a unit.
     "authentication_timeout": _SECONDS,
     "auto_failback_interval": _SECONDS,
     "child_life_time": _SECONDS,
@@ -115,9 +115,9 @@ CHOICES: Final[dict[str, Sequence[str]]] = {
     "syslog_facility": tuple(f"local{number}" for number in range(8)),
     "wd_lifecheck_method": ("heartbeat", "query", "external"),
 }
-"""The words that a setting takes, in any case."""
+"""The valid values of each enumerated setting. They are not case-sensitive."""
 FLAGS: Final = ("ALLOW_TO_FAILOVER", "DISALLOW_TO_FAILOVER", "ALWAYS_PRIMARY", "ALWAYS_MASTER")
-"""The words of ``backend_flag``, which must be in capitals."""
+"""The valid flags in ``backend_flag``, which must be in upper case."""
 SWITCHES: Final = (
     "allow_clear_text_frontend_auth",
     "allow_multiple_failover_requests_from_node",
@@ -172,7 +172,10 @@ def is_flags(key: str) -> bool:
 
 
 def likely_meant(word: str, known: Sequence[str]) -> list[str]:
-    """Return the known words that a word abbreviates or misspells. One that extends a known word may be newer."""
+    """Return the known words that ``word`` abbreviates or misspells.
+
+    A known word with an added ``_suffix`` gives no match, because it may belong to a newer release.
+    """
     by_lower_case = {name.lower(): name for name in known}
     word = word.strip().lower()
     if word in by_lower_case:

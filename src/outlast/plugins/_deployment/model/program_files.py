@@ -17,14 +17,17 @@ from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
 from outlast.plugins._deployment.services import HostService
 
 _KINDS: Final = {"repmgrd": "repmgr", "postgres": "postgresql"}
-"""The format of each program, where the names differ."""
+"""The name of each program's file format, for the programs whose format has a different name."""
 _RUN_BY_A_SHELL: Final = ("postgresql", "repmgr", "pgpool", "haproxy", "script")
-"""The formats whose commands go to system() or execvp(), which give sh a file that the kernel cannot run."""
+"""The formats whose commands run through system() or execvp().
+
+Both fall back to sh if the kernel cannot run a file.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ProgramFile:
-    """A file of the user's that a program reads. kind: its format, such as ``haproxy`` or ``environment``."""
+    """A user's file that a program reads. ``kind`` is its format, such as ``haproxy`` or ``environment``."""
 
     kind: str
     host: StackHost
@@ -48,17 +51,21 @@ class ScriptCall:
 
     @property
     def script(self) -> HostFile | None:
-        """The user's file at that path."""
+        """The user's file at the called path, or None if the user gave no such file."""
         return self.host.files[self.at.text] if self.host.origin_of(self.at.text) else None
 
 
 def program_files(services: Sequence[HostService], server_lines: Iterable[FileSetting]) -> list[ProgramFile]:
-    """Return the files of some services, once for each host. server_lines: from the files of PostgreSQL."""
+    """Return the user's files that some services read, once for each host.
+
+    Args:
+        server_lines: The settings from PostgreSQL's files, which identify those files.
+    """
     kinds = {line.file: line.kind for line in server_lines if line.kind in ("postgresql", "pg_hba")}
     for service in services:
         for origin, kind in _origins(service):
             kinds.setdefault(origin, kind)
-    kinds.pop("", None)  # what a lab supplies
+    kinds.pop("", None)  # Files that the lab supplies have an empty origin.
     hosts = {id(service.host): service.host for service in services}
     return [
         ProgramFile(kinds[file.origin], host, file)
@@ -69,10 +76,11 @@ def program_files(services: Sequence[HostService], server_lines: Iterable[FileSe
 
 
 def _origins(service: HostService) -> Iterator[tuple[str, str]]:
-    """Yield the origin and the format of each file that a service reads. The first format of a file counts."""
+    """Yield the origin and the format of each file that a service reads. A file may be yielded more than once."""
     host, kind = service.host, _KINDS.get(service.program, service.program)
     for origin in map(host.origin_of, service.unit.paths):
-        if origin.endswith((".service", ".conf")):  # the lab also derives units from Compose files
+        # The lab also derives units from Compose files, which are not unit files.
+        if origin.endswith((".service", ".conf")):
             yield origin, "unit"
     for path in service.unit.all("EnvironmentFile"):
         yield host.origin_of(path.lstrip("-")), "environment"
@@ -93,7 +101,7 @@ def _origins(service: HostService) -> Iterator[tuple[str, str]]:
 
 
 def _format_for_etcd(source: Source) -> str:
-    """etcd's options can be in its own file, in a unit, in an environment file, or in a Compose file."""
+    """Return the format of the file with etcd's options: ``etcd``, ``compose``, ``unit`` or ``environment``."""
     if is_configuration_file(source.text):
         return "etcd"
     if source.file.endswith((".yml", ".yaml")):
@@ -109,7 +117,7 @@ def script_calls(services: Sequence[HostService], files: Iterable[ProgramFile]) 
             for command in keepalived_of(service).commands:
                 calls += _calls(command, service.host)
     followed: set[tuple[str, str]] = set()
-    for call in calls:  # grows while it is walked
+    for call in calls:  # The list grows during the loop.
         place = (call.host.name, call.at.text)
         if call.script and call.script.as_written.text.startswith("#!") and place not in followed:
             followed.add(place)

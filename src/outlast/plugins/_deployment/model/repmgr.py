@@ -40,9 +40,9 @@ DEFAULTS: Final = {
     "replication_lag_critical": "600",
 }
 _CONNECT_TIMEOUT_S: Final = 2
-"""What repmgr adds to its connections, although not to its pings, if conninfo has no connect_timeout."""
+"""The timeout in seconds that repmgr adds to its connections, but not its pings, if conninfo sets none."""
 _INTEGER: Final = re.compile(r"\s*[-+]?[0-9]{1,10}")
-"""repmgr ignores whatever follows the digits, so ``1min`` is 1."""
+"""Matches the leading digits of an integer. repmgr ignores whatever follows them, so ``1min`` is 1."""
 
 
 @dataclass(eq=False)
@@ -68,7 +68,7 @@ class RepmgrNode:
 
     @classmethod
     def as_run(cls, service: HostService) -> RepmgrNode:
-        """Return the node as a lab runs it, which may be with an adapted copy of another node's file."""
+        """Return the node as a lab runs it, which may use an adapted copy of another node's file."""
         host = service.host
         return cls(settings_from(service.settings(), "repmgr", host.origin_of(service.config), host.name))
 
@@ -80,41 +80,41 @@ class RepmgrNode:
         return self[key].text if self[key] else DEFAULTS.get(key, "")
 
     def number(self, key: str) -> int:
-        """Return an integer, or its default. Without one, that is 0."""
+        """Return an integer setting, or else its default, or else 0."""
         digits = _INTEGER.match(self[key].text)
         return int(digits[0] if digits else DEFAULTS.get(key, 0))
 
     def is_on(self, key: str) -> bool:
-        """Return a switch, or its default."""
+        """Return a boolean setting, or its default."""
         return self.value(key).lower() in ("1", "on", "true", "yes")
 
     @cached_property
     def connection(self) -> Mapping[str, str]:
-        """The options that its ``conninfo`` states."""
+        """The libpq options that are explicitly set in ``conninfo``."""
         return connection_options(self["conninfo"].text)
 
     @property
     def misspelt_keywords(self) -> dict[str, str]:
-        """The keywords in its ``conninfo`` that libpq refuses, each with the one that is meant."""
+        """The misspelt keywords in ``conninfo``, each mapped to the keyword that was probably meant."""
         return {word: meant for word in self.connection if (meant := keyword_meant(word))}
 
     @property
     def is_before_4(self) -> bool:
-        """Whether its repmgr is older than release 4, which dropped ``cluster`` and renamed ``node``."""
+        """Whether the node's repmgr is older than release 4, which dropped ``cluster`` and renamed ``node``."""
         if self.version:
             return is_older(self.version, "4")
         return bool(self["node"] or self["cluster"]) and not self["node_id"]
 
     @property
     def is_since_5(self) -> bool:
-        """Whether its repmgr is known to be release 5 or later, which PostgreSQL 12 needs."""
+        """Whether the node's repmgr is known to be release 5 or later, which PostgreSQL 12 needs."""
         if self.version:
             return not is_older(self.version, "5")
         return (self.postgres_version or 0) >= 12
 
     @property
     def login(self) -> dict[str, str]:
-        """The options of its ``conninfo``, with the defaults of a repmgr that runs as postgres."""
+        """The options of the node's ``conninfo``, with the defaults of a repmgr that runs as postgres."""
         login = {
             "host": self.connection.get("hostaddr", ""),
             "port": "5432",
@@ -125,34 +125,34 @@ class RepmgrNode:
 
     @property
     def port(self) -> int | None:
-        """The port of its PostgreSQL, or None if that is not a number."""
+        """The port of the node's PostgreSQL, or None if that is not a number."""
         port = self.login["port"]
         return int(port) if re.fullmatch("[0-9]{1,5}", port) else None
 
     @property
     def connect_timeout_s(self) -> int | None:
-        """The limit that its ``conninfo`` puts on a connection attempt."""
+        """The ``connect_timeout`` in ``conninfo``, or None if it is not set to a positive number."""
         digits = _INTEGER.match(self.connection.get("connect_timeout", ""))
         return int(digits[0]) if digits and int(digits[0]) > 0 else None
 
     @property
     def is_witness(self) -> bool:
-        """Whether the name of the node, its host or its file says so. No setting does."""
+        """Whether the name of the node, its host or its file contains "witness". No setting marks a witness."""
         names = (self["node_name"].text, self.settings.host, PurePosixPath(self.settings.root.file).name)
         return any("witness" in name.lower() for name in names)
 
     @property
     def is_automatic(self) -> bool:
-        """Whether its repmgrd takes part in a failover."""
+        """Whether the node's repmgrd takes part in a failover."""
         return self.value("failover") == "automatic"
 
     @property
     def may_lead(self) -> bool:
-        """Whether repmgrd can promote it."""
+        """Whether repmgrd can promote the node."""
         return self.is_automatic and self.number("priority") > 0 and not self.is_witness
 
     def required_children(self, children: int) -> int:
-        """Return how many of its children must stay connected, or else it runs child_nodes_disconnect_command."""
+        """Return how many child nodes must stay connected for repmgrd not to run child_nodes_disconnect_command."""
         if (connected := self.number("child_nodes_connected_min_count")) > 0:
             return connected
         if (disconnected := self.number("child_nodes_disconnect_min_count")) > 0:
@@ -169,7 +169,10 @@ class RepmgrNode:
         )
 
     def database_node(self, server: ServerFiles, addresses: AddressBook) -> DatabaseNode:
-        """Return its PostgreSQL. server: the files on its host."""
+        """Return the model of the node's PostgreSQL server.
+
+        ``server`` holds the PostgreSQL files on the node's host.
+        """
         user = self.connection.get("user", "")
         return DatabaseNode(
             name=self["node_name"].text,

@@ -39,7 +39,7 @@ LEAST: Final = {
     "child_nodes_connected_min_count": -1,
     "child_nodes_disconnect_timeout": 0,
 }
-"""The integers, each with its lowest value."""
+"""The integer settings, each with its minimum value."""
 SWITCHES: Final = (
     "use_replication_slots",
     "use_primary_conninfo_password",
@@ -77,13 +77,13 @@ CONNECTION_KEYWORDS: Final = (
     *("gssencmode", "krbsrvname", "gsslib", "gssdelegation", "scram_client_key", "scram_server_key"),
     *("oauth_issuer", "oauth_client_id", "oauth_client_secret", "oauth_scope", "authtype", "tty"),
 )
-"""Those of any libpq up to release 18."""
+"""The connection keywords of all libpq releases up to 18."""
 
 _GREATEST: Final = 2**31 - 1
 _SWITCH_WORDS: Final = ("true", "false", "on", "off", "yes", "no", "1", "0")
 _CHECK_TYPES: Final = ("ping", "connection", "query")
 _OTHER_SPELLINGS: Final = {"username": "user", "database": "dbname", "hostname": "host"}
-"""What other drivers call libpq's keywords."""
+"""Keywords of other database drivers, mapped to libpq's equivalents."""
 
 
 def objection(key: str, text: str) -> str:
@@ -98,7 +98,7 @@ def objection(key: str, text: str) -> str:
 
 
 def _is_integer(text: str, least: int) -> bool:
-    """repmgr ignores whatever follows the digits."""
+    """Return whether a text starts with an integer in the valid range. repmgr ignores what follows the digits."""
     digits = re.match(r"\s*[-+]?[0-9]{1,30}", text)
     return digits is not None and least <= int(digits[0]) <= _GREATEST
 

@@ -32,18 +32,18 @@ _AMOUNTS: Final = {
     "wal_retrieve_retry_interval": ("5s", "ms"),
     "wal_sender_timeout": ("60s", "ms"),
 }
-"""The default of each parameter, and the unit of a value that names none."""
+"""The default of each numeric parameter, and the unit for a value that has no unit."""
 _SEGMENT_MB: Final = 16
 
 
 @dataclass(frozen=True, slots=True)
 class ServerFiles:
-    """What a server's own files say. The default is a server whose files are not known.
+    """The contents of a PostgreSQL server's own files. The defaults describe a server whose files are unknown.
 
     Attributes:
-        parameters: Those of postgresql.conf and its includes, and then of postgresql.auto.conf.
+        parameters: The settings of postgresql.conf and its includes, overridden by postgresql.auto.conf.
         hba: The lines of pg_hba.conf; see ``read_hba``.
-        syntax_errors: The lines of the parameters' files that PostgreSQL refuses, each with the reason.
+        syntax_errors: The lines of the parameter files that PostgreSQL rejects, each with the reason.
         version: PostgreSQL's major version, if it was observed or the user's paths name it.
     """
 
@@ -59,7 +59,7 @@ def plain_server_files(postgres: HostService) -> ServerFiles:
     directory = posixpath.dirname(postgres.config)
     data = stated.get("data_directory") or directory
     hba_file = stated.get("hba_file") or posixpath.join(directory, "pg_hba.conf")
-    # Otherwise the lab has chosen these paths, and the version in them.
+    # Infer the version only from paths that the user wrote, not from paths that the lab has chosen.
     paths = list(postgres.argv) if postgres.has_own_unit else []
     if host.origin_of(postgres.config).endswith(postgres.config):
         paths.append(postgres.config)
@@ -69,7 +69,7 @@ def plain_server_files(postgres: HostService) -> ServerFiles:
 
 
 def _users_main_file(postgres: HostService) -> str:
-    """Return the server's main file. For loose files, the lab supplies one that only includes the user's."""
+    """Return the path of the user's postgresql.conf. For loose files, the lab wraps it in a file that includes it."""
     host, main = postgres.host, postgres.config
     lines = () if host.origin_of(main) else parse_conf(host.text(main))
     included = (include_target(main, line.value) for line in lines if line.name == "include" and line.value)
@@ -79,7 +79,10 @@ def _users_main_file(postgres: HostService) -> str:
 def patroni_server_files(
     host: StackHost, *, data_dir: str, config_dir: str = "", custom_conf: str = "", hba_file: str = ""
 ) -> ServerFiles:
-    """Return the files on top of which Patroni puts its own settings. The arguments are its settings, or ""."""
+    """Return the PostgreSQL files on top of which Patroni puts its own settings.
+
+    The keyword arguments are Patroni's settings of the same names, or "" if they are not set.
+    """
     directories = [directory for directory in (config_dir, SEED_DIRECTORY, data_dir) if directory]
     names = [custom_conf] if custom_conf else ["postgresql.base.conf", "postgresql.conf"]
     main = _find(host, directories, *names)
@@ -91,7 +94,10 @@ def patroni_server_files(
 
 
 def loose_server_files(loose: HostService, *, may_be_unused: bool) -> ServerFiles:
-    """Return a postgresql.conf or pg_hba.conf whose host is not known. It may be a fragment, so it lacks nothing."""
+    """Return the contents of a postgresql.conf or pg_hba.conf whose host is not known.
+
+    The file may be only a fragment, so no setting is reported as missing from it.
+    """
 
     def weighed(at: FileSetting) -> FileSetting:
         return replace(at, is_certain=at.is_certain and not may_be_unused)
@@ -100,7 +106,8 @@ def loose_server_files(loose: HostService, *, may_be_unused: bool) -> ServerFile
         return ServerFiles(hba=[weighed(line) for line in read_hba(loose.host, loose.config)])
     server = _read(loose.host, loose.config, "", "", [])
     entries = {name: weighed(at) for name, at in server.parameters.entries.items()}
-    # A file of another format may mention a parameter.
+    # Report syntax errors only for a file with the usual name, because a file of another format may merely
+    # mention a parameter.
     is_named = fnmatchcase(loose.config, "*/postgresql*.conf")
     errors = [(weighed(at), reason) for at, reason in server.syntax_errors if is_named]
     return ServerFiles(FileSettings(FileSetting("postgresql", ""), entries), (), errors, server.version)
@@ -124,7 +131,7 @@ def _read(host: StackHost, main: str, altered: str, hba_file: str, paths: Sequen
 
 
 def parameter_values(parameters: FileSettings) -> dict[str, str]:
-    """Return the parameters that decide how a failover ends. A missing or unreadable one has its default."""
+    """Return the parameters that affect the outcome of a failover. A missing or invalid one gets its default."""
     values = {}
     for name, default in _SWITCHES.items():
         is_on = as_boolean(parameters[name].text)
@@ -149,9 +156,10 @@ def major_version(host: StackHost, *paths: str) -> int | None:
 
 
 def read_hba(host: StackHost, path: str) -> list[FileSetting]:
-    """Return the lines of a pg_hba.conf of the user's.
+    """Return the lines of a user's pg_hba.conf.
 
-    An include is followed by the lines that it reads. It is uncertain if it finds no file.
+    An include directive is followed by the included lines. The directive is marked as uncertain if it matches
+    no file.
     """
     opened: list[str] = []
 
@@ -164,7 +172,8 @@ def read_hba(host: StackHost, path: str) -> list[FileSetting]:
                 others = included_paths(include[0], include_target(current, include[1]), host.files)
             yield FileSetting("pg_hba", source.file, number, ("pg_hba",), line, not include or bool(others))
             for other in others:
-                if other not in opened:  # its rules could not match a second time
+                # Skip a file that was already included: repeating its rules has no effect.
+                if other not in opened:
                     yield from walk(other)
 
     return list(walk(path)) if host.origin_of(path) else []

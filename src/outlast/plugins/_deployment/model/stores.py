@@ -22,7 +22,11 @@ _CONSUL_SERVERS_MAX: Final = 9
 
 @dataclass(frozen=True, slots=True)
 class VoterList:
-    """A setting that tells how many members vote. hosts: a name or URL for each, or "" if that is not known."""
+    """A setting that shows how many DCS members vote.
+
+    Attributes:
+        hosts: A name or URL for each voter, or "" for a voter whose host is not known.
+    """
 
     at: FileSetting
     hosts: Sequence[str]
@@ -56,7 +60,8 @@ class StoreProcesses:
         placed: dict[tuple[str, str, str], EtcdMember] = {}
         for member in self._etcd:
             file = member.options.root.file
-            if file not in loose_files:  # a Compose file is read as it is, not through its containers' hosts
+            # The members in a Compose file are taken from the file itself, not from its containers' hosts.
+            if file not in loose_files:
                 own = member["initial-advertise-peer-urls"].text, member["listen-client-urls"].text
                 placed.setdefault((file, *own), member)
         return [member for member in (*placed.values(), *loose) if member.options.root.file and member.votes]
@@ -78,7 +83,7 @@ class StoreProcesses:
 
     @property
     def voting_hosts(self) -> list[str]:
-        """The hosts that vote, which Consul's client agents and etcd's proxies do not. All hosts, if none does."""
+        """The hosts of the voting members, which excludes Consul clients and etcd proxies. If none votes, all hosts."""
         voters = {
             *(member.options.host for member in self._etcd if member.votes),
             *(agent.settings.host for agent in self.consul_agents if agent.votes),
@@ -89,7 +94,7 @@ class StoreProcesses:
 
     @property
     def ports(self) -> set[int]:
-        """The default ports, and those that the processes are told to use."""
+        """The default DCS ports, and the ports that are explicitly configured."""
         options = [option for member in self._etcd for option in member.options.entries.values()]
         stated = [
             *(int(port) for option in options for port in re.findall(r"\w:(\d{2,5})\b", option.text)),
@@ -99,7 +104,7 @@ class StoreProcesses:
         return {*PEER_PORTS, *_CLIENT_PORTS, *(port for port in stated if 0 < port < 1 << 16)}
 
     def voter_lists(self, program: str) -> list[VoterList]:
-        """Return the user's settings that describe the voters of a program as they are now."""
+        """Return the user's settings that describe the current voting members of a DCS program."""
         readers = {
             "etcd": self._etcd_voters,
             "consul": self._consul_voters,
@@ -124,7 +129,7 @@ class StoreProcesses:
         servers = sum(agent.votes for agent in self.consul_agents)
         expected = (agent.settings["bootstrap_expect"] for agent in self.consul_agents)
         return [
-            # More servers can join at any time.
+            # The count is uncertain, because more servers can join at any time.
             VoterList(
                 replace(at, is_certain=False), [""] * min(max(at.number(0), servers), _CONSUL_SERVERS_MAX)
             )

@@ -19,7 +19,7 @@ _APT_FILE: Final = re.compile(r"/etc/apt/apt\.conf\.d/([\w-]+|[\w.-]+\.conf)")
 _NEEDRESTART_FILE: Final = re.compile(r"/etc/needrestart/(needrestart|conf\.d/[^/]+)\.conf")
 _RELEASE_FILE: Final = re.compile("/etc/os-release")
 _PATTERN: Final = re.compile(r"\bqr(?:\(((?:[^()]|\([^()]*\))*)\)|/([^/]*)/|\{([^}]*)\})(?!\}?\s*=>?\s*1)")
-"""A Perl pattern, unless it is given the value 1, which means "restart"."""
+"""Matches a Perl ``qr`` pattern that excludes a service. One with the value 1 means "restart", and is skipped."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,14 +30,14 @@ class AutomaticUpgrades:
 
     @property
     def schedule(self) -> FileSetting:
-        """The setting that makes upgrades run. It has no value if they do not."""
+        """The setting that enables unattended upgrades. Its value is None if they are disabled."""
         period = self._apt("APT::Periodic::Unattended-Upgrade")
         if period.text == "0" or self._apt("APT::Periodic::Enable").text == "0":
             return FileSetting("apt", "")
         return period
 
     def restarts(self, unit: str) -> bool:
-        """Return whether needrestart restarts a unit, unasked, once one of its libraries is replaced."""
+        """Return whether needrestart automatically restarts a unit after one of the unit's libraries is replaced."""
         lines = list(self._lines(_NEEDRESTART_FILE))
         if not lines or not self._is_unasked():
             return False
@@ -49,7 +49,10 @@ class AutomaticUpgrades:
         return True
 
     def _is_unasked(self) -> bool:
-        """Ubuntu's default has been to restart since 24.04, whose hook for APT passes ``-m u``."""
+        """Return whether needrestart restarts services without asking.
+
+        That is Ubuntu's default since 24.04, whose APT hook passes ``-m u``.
+        """
         if mode := self._last(_NEEDRESTART_FILE, r"^\s*\$nrconf\{restart\}\s*=\s*['\"](\w)"):
             return mode.text == "a"
         ubuntu = self._last(_RELEASE_FILE, r'^ID="?(ubuntu)')

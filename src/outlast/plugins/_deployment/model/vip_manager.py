@@ -1,4 +1,4 @@
-"""The effective settings of vip-manager: its flags, then its ``VIP_*`` variables, then its file.
+"""The effective settings of vip-manager: flags override ``VIP_*`` variables, which override the file.
 
 Source: vip-manager's vipconfig/config.go.
 """
@@ -16,14 +16,14 @@ from outlast.plugins._deployment.services import HostService
 
 @dataclass(eq=False, slots=True)
 class VipManager:
-    """One vip-manager process. failure: why its file does not parse."""
+    """The configuration of one vip-manager process. ``failure`` is the error if its file does not parse."""
 
     settings: FileSettings
     failure: ConfigError | None = None
 
     @property
     def watches_store(self) -> bool:
-        """Whether it reads the leader key from the DCS, instead of asking Patroni's REST API."""
+        """Whether vip-manager reads the leader key from the DCS, instead of asking Patroni's REST API."""
         return self.settings["dcs-type"].word != "patroni"
 
 

@@ -20,17 +20,17 @@ class EnsembleEntry:
 
     @property
     def host(self) -> str:
-        """The host of its first address, or "" for IPv6."""
+        """The host of the entry's first address, or "" for IPv6."""
         return "" if self.at.text.startswith("[") else self.at.text.partition(":")[0]
 
     @property
     def ports(self) -> list[int]:
-        """The ports that it names."""
+        """The ports that the entry names."""
         return [int(port) for port in re.findall(r"[:;](\d{2,5})\b(?!\.)", self.at.text)]
 
     @property
     def votes(self) -> bool:
-        """Whether it is not an observer."""
+        """Whether the server votes, which an observer does not."""
         return not self.at.word.partition(";")[0].endswith(":observer")
 
 
@@ -47,7 +47,7 @@ class ZooKeeperServer:
 
     @property
     def ports(self) -> list[int]:
-        """The ports that it is told to use, for clients and for the other servers."""
+        """The ports that are explicitly configured, for clients and for the other servers."""
         listed = [port for entry in self.ensemble for port in entry.ports]
         return [*listed, *(self.settings[key].number(0) for key in ("clientPort", "secureClientPort"))]
 
