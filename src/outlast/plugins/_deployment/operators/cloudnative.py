@@ -25,14 +25,14 @@ from outlast.plugins._deployment.operators.resource import ResourceValues, Unkno
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
-"""With Kubernetes's defaults, the earliest and the latest that the pods of a lost node stop being ready."""
+"""The earliest and latest time, in seconds, at which a lost node's pods become unready by Kubernetes's defaults."""
 STATUS_TIMEOUT_S: Final = 30
-"""The operator asks every instance for its status before each step, and waits for one that is unreachable."""
+"""The seconds that the operator waits for an unreachable instance when it polls all instances before a step."""
 PROMOTION_S: Final = 15
-"""From the operator's decision until the Service leads to the new primary, apart from the lease."""
+"""The seconds from the operator's decision until the Service routes to the new primary, excluding the lease wait."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
-"""An endpoint in the cluster's own namespace."""
+"""Matches an endpoint with an unqualified host name, which is a Service in the cluster's own namespace."""
 _AFFINITY: Final = ("spec", "affinity")
 CLUSTER_NAME: Final = ("spec", "cluster", "name")
 _ANNOTATIONS: Final = ("metadata", "annotations")
@@ -68,18 +68,18 @@ class CloudNativeCluster(OperatedCluster):
 
     @staticmethod
     def is_complete(data: Mapping[str, JsonValue]) -> bool:
-        """The webhook demands a size."""
+        """Return whether a spec has a storage size or template, which the operator's webhook requires."""
         storage = data.get("storage")
         return bool(storage.keys() & {"size", "pvcTemplate"} if isinstance(storage, dict) else storage)
 
     @property
     def related(self) -> Sequence[ResourceValues]:
-        """Its poolers and scheduled backups."""
+        """The cluster's poolers and scheduled backups."""
         return [*self._own_poolers, *self.scheduled_backups]
 
     @cached_property
     def scheduled_backups(self) -> list[ResourceValues]:
-        """The scheduled backups that name it."""
+        """The scheduled backups that name the cluster."""
         return self._naming_it("ScheduledBackup")
 
     @cached_property
@@ -87,7 +87,10 @@ class CloudNativeCluster(OperatedCluster):
         return self._naming_it("Pooler")
 
     def _naming_it(self, kind: str) -> list[ResourceValues]:
-        """Among clusters of one name, a resource belongs to the closest."""
+        """Return the resources of a kind that name this cluster.
+
+        If several clusters have the same name, a resource belongs to the cluster whose file is closest.
+        """
         name = self.values.resource.name
         namesakes = [other for other in self.others if other.values.resource.name == name]
         return [
@@ -105,12 +108,12 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def instances(self) -> StatedNumber:
-        """``spec.instances``."""
+        """The number of PostgreSQL servers, from ``spec.instances``."""
         return self._number("spec", "instances", default=1)
 
     @property
     def is_replica(self) -> bool:
-        """``spec.replica``, in either of its forms."""
+        """Whether ``spec.replica`` makes this a replica cluster, through either ``enabled`` or ``primary``."""
         values = self.values
         if not values.has("spec", "replica"):
             return False
@@ -121,7 +124,11 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def synchronous(self) -> SynchronousCommits:
-        """With the older minSyncReplicas, the operator lowers the count to the standbys that are ready."""
+        """The synchronous replication settings.
+
+        With the legacy minSyncReplicas and maxSyncReplicas, the operator lowers the count to the number of
+        ready standbys.
+        """
         values = self.values
         if not values.has(*SYNCHRONOUS):
             legacy = self._number("spec", "maxSyncReplicas", default=0)
@@ -138,7 +145,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def spread(self) -> PodSpread:
-        """By default, the operator prefers different nodes."""
+        """The rules that keep the pods apart. By default, the operator prefers different nodes."""
         values = self.values
         kind = values.at(*_AFFINITY, "podAntiAffinityType")
         if values.switch(*_AFFINITY, "enablePodAntiAffinity", default=True):
@@ -154,7 +161,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def missing_budget(self) -> FileSetting | None:
-        """``spec.enablePDB``, from 1.23."""
+        """``spec.enablePDB`` if it turns the disruption budget off, or else None. The setting exists from 1.23."""
         return (
             None
             if self.values.switch("spec", "enablePDB", default=True)
@@ -163,14 +170,17 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def blocking_budget(self) -> FileSetting | None:
-        """The primary's budget yields only to a switchover, or in a maintenance window."""
+        """``spec.instances`` if the disruption budget blocks the drain of a single instance, or else None.
+
+        The primary can be evicted only after a switchover, or in a maintenance window.
+        """
         if self.instances.value != 1 or self.missing_budget:
             return None
         in_maintenance = self.values.switch("spec", "nodeMaintenanceWindow", "inProgress", default=False)
         return None if in_maintenance else self.instances.at
 
     def poolers(self) -> Iterator[StatedNumber]:
-        """A ``Pooler`` has one pod by default."""
+        """Yield the number of pods of each read-write ``Pooler``. The default is one."""
         for pooler in self._own_poolers:
             if pooler.at("spec", "type").text in ("", "rw"):
                 yield StatedNumber(
@@ -179,7 +189,11 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def failover_wait(self) -> FailoverWait:
-        """The operator acts once the primary's pod is not ready. From 1.30, a standby then waits for the lease."""
+        """The wait before a failover.
+
+        The operator acts once the primary's pod is not ready. From 1.30, a standby then waits for the
+        primary's lease.
+        """
         delay = self._number("spec", "failoverDelay", default=0)
         lease_s = self.values.integer("spec", "primaryLease", "leaseDurationSeconds", default=15)
         noticed_s = NODE_LOSS_NOTICED_S[1]
@@ -193,25 +207,25 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def disabled_failover(self) -> FileSetting | None:
-        """The operator's reconciliation is what promotes a standby."""
+        """The annotation that disables the operator's reconciliation loop, and with it failover, or None."""
         loop = self.values.at(*_ANNOTATIONS, "cnpg.io/reconciliationLoop")
         return loop if loop.text == "disabled" else None
 
     @property
     def stalled_primary_wait(self) -> StatedNumber:
-        """The fast shutdown of a switchover or a failover, which includes archiving."""
+        """``spec.switchoverDelay``: the seconds allowed for the primary's fast shutdown, which includes archiving."""
         return self._number("spec", "switchoverDelay", default=3600)
 
     @property
     def smart_shutdown(self) -> StatedNumber:
-        """For how many seconds a pod that must stop serves its sessions. It skips that unless stopDelay is longer."""
+        """The seconds for which a stopping pod keeps serving its sessions. This is 0 unless ``stopDelay`` is longer."""
         timeout = self._number("spec", "smartShutdownTimeout", default=180)
         is_skipped = (self.values.integer("spec", "stopDelay", default=0) or 1800) <= timeout.value
         return StatedNumber(timeout.at, 0) if is_skipped else timeout
 
     @property
     def liveness_timeout(self) -> StatedNumber:
-        """After how many seconds of failed probes the kubelet stops a server."""
+        """The seconds of failed liveness probes after which the kubelet stops a server."""
         probe = ("spec", "probes", "liveness")
         period = self._number(*probe, "periodSeconds", default=10)
         threshold = self._number(*probe, "failureThreshold", default=0)
@@ -222,11 +236,11 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def uses_slots(self) -> bool:
-        """On by default from 1.21."""
+        """Whether the standbys have replication slots, which is the default from 1.21."""
         return self.values.switch("spec", "replicationSlots", "highAvailability", "enabled", default=True)
 
     def wal_volumes(self) -> Iterator[StatedNumber]:
-        """``spec.walStorage``, or else ``spec.storage``."""
+        """Yield the size in bytes of the WAL volume: ``spec.walStorage``, or else ``spec.storage``."""
         volume = ("spec", "walStorage" if self.values.has("spec", "walStorage") else "storage")
         for path in ((*volume, "size"), (*volume, "pvcTemplate", "resources", "requests", "storage")):
             if size_bytes := self.values.size_bytes(*path):
@@ -241,7 +255,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """Any plugin may take backups."""
+        """The location of ``spec.backup`` if no backup is configured. Any plugin is assumed to take backups."""
         values = self.values
         is_configured = (
             values.has(*OBJECT_STORE) or self.plugins or values.has("spec", "backup", "volumeSnapshot")
@@ -250,7 +264,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def disabled_archiving(self) -> FileSetting | None:
-        """Snapshots need no archive."""
+        """The annotation that skips a configured WAL archive, or None. Snapshot backups alone need no archive."""
         if not self._archive_section:
             return None
         skip = self.values.at(*_SKIP_ARCHIVING)
@@ -258,7 +272,12 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def unscheduled_archive(self) -> FileSetting | None:
-        """A ScheduledBackup that may be its own counts. One with a wrong name shows that they are in these files."""
+        """The WAL archive's section if no ScheduledBackup takes base backups, or else None.
+
+        Any ScheduledBackup that may belong to this cluster counts. If the user passed only single files, the
+        result is None unless a ScheduledBackup with a wrong cluster name shows that the backups are among
+        those files.
+        """
         if self.scheduled_backups or self.values.is_left_out or "ScheduledBackup" in self.unread_text:
             return None
         if self.is_alone and not self.stray_backup:
@@ -269,7 +288,10 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def suspended_backup(self) -> FileSetting | None:
-        """The setting that suspends its first ScheduledBackup, if all that may be its own are suspended."""
+        """The ``suspend`` setting of the cluster's first ScheduledBackup, or None.
+
+        The result is None unless every ScheduledBackup that may belong to this cluster is suspended.
+        """
         if not self.scheduled_backups or "ScheduledBackup" in self.unread_text:
             return None
         backups = [*self.scheduled_backups, *self._possible_backups()]
@@ -279,7 +301,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def stray_backup(self) -> ResourceValues | None:
-        """A ScheduledBackup in its directory that names none of the clusters in the files."""
+        """A ScheduledBackup in the cluster's directory that names none of the clusters in the files."""
         names = {cluster.values.resource.name for cluster in (self, *self.others)}
         for backup in self._in_own_directory("ScheduledBackup"):
             if backup.place(*CLUSTER_NAME) and not any(backup.may_be(name, *CLUSTER_NAME) for name in names):
@@ -288,7 +310,10 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def missing_store(self) -> FileSetting | None:
-        """The name of its ObjectStore, if there are some in its directory, but the files have none of that name."""
+        """The setting that names a missing ObjectStore, or None.
+
+        The store counts as missing only if the cluster's directory has other ObjectStores.
+        """
         if not self._in_own_directory("ObjectStore") or "kind: ObjectStore" in self.unread_text:
             return None
         if not (plugin := self._barman_plugin) or not (name := self.values.at(*plugin, *_STORE_NAME)):
@@ -301,7 +326,7 @@ class CloudNativeCluster(OperatedCluster):
         return [values for values in self.beside(kind) if PurePath(values.resource.file).parent == directory]
 
     def _possible_backups(self) -> list[ResourceValues]:
-        """An overlay may also move one to this cluster's namespace."""
+        """Return the ScheduledBackups that may name this cluster, in any namespace, which an overlay may change."""
         backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
         try:
             name = self.values.at(*_OWN_NAME).text
@@ -321,7 +346,10 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def restored_archive(self) -> FileSetting | None:
-        """Its serverName, if it restores from the archive to which it writes, and the operator checks that."""
+        """The ``serverName`` setting if the cluster restores from the archive that it writes to, or else None.
+
+        The result is also None if the operator's check for an empty archive is turned off.
+        """
         values = self.values
         if not self._archive_section or not (source := self._recovery_source):
             return None
@@ -337,7 +365,11 @@ class CloudNativeCluster(OperatedCluster):
         return next((path for path in sources if self.values.at(*path, "name").text == name), ())
 
     def _shared_with(self, source: Path) -> FileSetting | None:
-        """The plugin's serverName defaults to this cluster's name, and the built-in one to that of the source."""
+        """Return this cluster's ``serverName`` setting if it archives to the same place as the recovery ``source``.
+
+        In the source, the plugin's ``serverName`` defaults to this cluster's name, and the built-in
+        ``barmanObjectStore``'s defaults to the source's name.
+        """
         values, plugin, section = self.values, (*source, "plugin"), (*source, "barmanObjectStore")
         theirs = None
         if values.has(*section):
@@ -358,7 +390,10 @@ class CloudNativeCluster(OperatedCluster):
         return None
 
     def _archives(self) -> Iterator[WalArchive]:
-        """Barman writes below the destination, in a directory named after the server."""
+        """Yield the cluster's WAL archives.
+
+        Barman writes to a directory named after the server, below the destination.
+        """
         if self.values.place(*_SKIP_ARCHIVING).text == "enabled":
             return
         if self.values.has(*OBJECT_STORE):

@@ -19,7 +19,7 @@ from outlast.plugins._deployment.operators.placement import PodSpread
 from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
 
 _OPERATORS_OWN: Final = ("archive_mode", "archive_command", "restore_command", "synchronous_standby_names")
-"""Parameters whose stated value says nothing about the server, because an operator sets or refuses them."""
+"""Parameters that an operator sets or rejects, so that their value in a manifest does not describe the server."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,9 +27,9 @@ class SynchronousCommits:
     """How many standbys a commit waits for.
 
     Attributes:
-        at: The setting that turns this on, or that would.
+        at: The setting that enables synchronous replication, which may be unset.
         insists: Whether commits still wait while too few standbys are available.
-        insists_at: The setting that decides that.
+        insists_at: The setting that controls ``insists``.
         outside: How many standbys outside the cluster may also confirm a commit.
     """
 
@@ -42,7 +42,7 @@ class SynchronousCommits:
 
 @dataclass(frozen=True, slots=True)
 class StatedNumber:
-    """A number that takes effect, and the setting that states it or would."""
+    """An effective numeric value, with the setting that controls it. The setting may be unset."""
 
     at: FileSetting
     value: float
@@ -50,11 +50,11 @@ class StatedNumber:
 
 @dataclass(frozen=True, slots=True)
 class FailoverWait:
-    """How long no standby is promoted after the primary's node has failed.
+    """The time from a failure of the primary's node until a standby is promoted.
 
     Attributes:
-        setting: The part that the manifest chooses, in seconds.
-        parts: What adds up to ``longest_s``, in words.
+        setting: The part of the wait that the manifest configures, in seconds.
+        parts: A description of the waits that add up to ``longest_s``.
     """
 
     setting: StatedNumber
@@ -65,11 +65,11 @@ class FailoverWait:
 
 @dataclass(frozen=True, slots=True)
 class WalArchive:
-    """Where a cluster archives.
+    """The location of a cluster's WAL archive.
 
     Attributes:
-        at: The setting that would move it.
-        place: As it is written, with any variables. Two clusters collide if this is equal.
+        at: The setting that the user would change to move the archive.
+        place: The location as written, with any variables unexpanded. Two clusters collide if this is equal.
         parts: The settings that make up the place, each with its resource.
         is_certain: False if a Secret may choose another place.
     """
@@ -80,34 +80,34 @@ class WalArchive:
     is_certain: bool = True
 
     def require_known(self) -> None:
-        """Raise UnknownValueError unless the place is final."""
+        """Raise UnknownValueError if a template or an overlay may still change the location."""
         for values, path in self.parts:
             values.at(*path)
 
 
 @dataclass(eq=False)
 class OperatedCluster(ABC):
-    """A cluster in the user's manifests. Its properties raise UnknownValueError and WrongTypeError.
+    """A cluster that a Kubernetes operator runs. Its properties raise UnknownValueError and WrongTypeError.
 
     Attributes:
-        values: Its own resource.
-        resources: All resources of the operators in the user's files.
+        values: The cluster's own resource.
+        resources: All operator resources in the user's files.
         sources: The text of each file with such a resource.
-        unread_text: The documents of this operator that could not be parsed, such as templates.
-        is_alone: Whether the user passed only files, so that related resources may be in others.
+        unread_text: The operator documents that could not be parsed, such as templates.
+        is_alone: Whether the user passed only single files, so that related resources may be in other files.
         others: The other clusters in the files.
-        rto_s: The longest downtime that the user accepts, if stated.
+        rto_s: The longest downtime that the user accepts, or None.
     """
 
     OPERATOR: ClassVar[str]
     LIVE_RESOURCES: ClassVar[str]
     """What ``kubectl get`` must list for a review of the running cluster."""
     PARAMETERS: ClassVar[Sequence[Path]]
-    """The sections with PostgreSQL's parameters. The first that has one counts."""
+    """The sections that hold PostgreSQL's parameters. The first section that sets a parameter takes precedence."""
     KEY_SECTIONS: ClassVar[Mapping[str, Path]]
     """The section of each key that makes replication synchronous."""
     ADVICE: ClassVar[Mapping[str, str]]
-    """Fills the corrections of the rules, in this operator's terms."""
+    """The operator-specific advice that fills the placeholders in the rules' corrections."""
 
     values: ResourceValues
     resources: Sequence[ResourceValues] = ()
@@ -121,12 +121,12 @@ class OperatedCluster(ABC):
     @staticmethod
     @abstractmethod
     def is_complete(data: Mapping[str, JsonValue]) -> bool:
-        """Return whether a spec has what the operator requires, unlike a patch."""
+        """Return whether a spec has the fields that the operator requires. A patch usually lacks them."""
 
     @property
     @abstractmethod
     def related(self) -> Sequence[ResourceValues]:
-        """The other resources that belong to it."""
+        """The other resources that belong to the cluster."""
 
     @property
     @abstractmethod
@@ -136,27 +136,30 @@ class OperatedCluster(ABC):
     @property
     @abstractmethod
     def is_replica(self) -> bool:
-        """Whether it follows another cluster, and so has no commits of its own."""
+        """Whether the cluster replicates from another cluster, and so accepts no writes."""
 
     @property
     @abstractmethod
     def synchronous(self) -> SynchronousCommits:
-        """Its synchronous replication. The count is 0 without any."""
+        """The synchronous replication settings. The count is 0 if replication is asynchronous."""
 
     @property
     @abstractmethod
     def spread(self) -> PodSpread:
-        """What keeps its servers apart."""
+        """The scheduling rules that keep the cluster's pods apart."""
 
     @property
     @abstractmethod
     def missing_budget(self) -> FileSetting | None:
-        """The setting because of which the operator lets drains evict all servers at once, if any."""
+        """The setting that leaves the cluster without a disruption budget, or None.
+
+        Without a budget, drains may evict all servers at once.
+        """
 
     @property
     @abstractmethod
     def blocking_budget(self) -> FileSetting | None:
-        """The setting because of which the operator lets no drain evict a server, if any."""
+        """The setting that makes the disruption budget block the eviction of a server, or None."""
 
     @abstractmethod
     def poolers(self) -> Iterator[StatedNumber]:
@@ -170,26 +173,26 @@ class OperatedCluster(ABC):
     @property
     @abstractmethod
     def stalled_primary_wait(self) -> StatedNumber | None:
-        """For how many seconds a primary that is slow to stop or to recover is waited for, if a manifest can say."""
+        """The seconds allowed for a primary that is slow to stop or recover, or None if a manifest cannot set that."""
 
     @property
     @abstractmethod
     def uses_slots(self) -> bool:
-        """Whether its standbys have replication slots."""
+        """Whether the cluster's standbys have replication slots."""
 
     @abstractmethod
     def wal_volumes(self) -> Iterator[StatedNumber]:
-        """Yield the bytes of each kind of volume that holds WAL."""
+        """Yield the size in bytes of each kind of volume that holds WAL."""
 
     @property
     @abstractmethod
     def missing_backup(self) -> FileSetting | None:
-        """The place at which a backup would be configured, if it has none."""
+        """The place where a backup would be configured, or None if the cluster has a backup."""
 
     @property
     @abstractmethod
     def unscheduled_archive(self) -> FileSetting | None:
-        """The setting of its WAL archive, if nothing schedules base backups."""
+        """The WAL archive's setting if no base backups are scheduled, or else None."""
 
     @property
     def disabled_archiving(self) -> FileSetting | None:
@@ -212,7 +215,10 @@ class OperatedCluster(ABC):
 
     @cached_property
     def archives(self) -> list[WalArchive]:
-        """The archives that the files show. It raises nothing."""
+        """The WAL archives that the files show.
+
+        Unlike the other properties, this ignores unknown and invalid values.
+        """
         found = []
         with suppress(UnknownValueError, WrongTypeError):
             for archive in self._archives():
@@ -221,12 +227,12 @@ class OperatedCluster(ABC):
 
     @property
     def files(self) -> list[str]:
-        """The files of its resources."""
+        """The files of the cluster's resources."""
         return sorted({values.resource.file for values in (self.values, *self.related)})
 
     @property
     def has_standbys(self) -> bool:
-        """Whether it has more than one server."""
+        """Whether the cluster has more than one server."""
         return self.instances.value > 1
 
     def parameter(self, name: str) -> FileSetting:
@@ -236,7 +242,7 @@ class OperatedCluster(ABC):
 
     @property
     def server_parameters(self) -> ServerParameters:
-        """The parameters that are known, for the rules about any PostgreSQL server. It raises nothing."""
+        """The known PostgreSQL parameters, for the general PostgreSQL rules. Unknown values are skipped, not raised."""
         settings = FileSettings(replace(self.values.place(*self.PARAMETERS[-1]), value=None))
         for stated in (found for section in self.PARAMETERS for found in self.values.known_below(*section)):
             name = str(stated.path[-1])
@@ -249,7 +255,7 @@ class OperatedCluster(ABC):
         return ServerParameters(settings, has_patroni=True, manager_sets_sync=is_synchronous)
 
     def beside(self, kind: str) -> list[ResourceValues]:
-        """Return the resources of a kind that may be in its namespace."""
+        """Return the resources of a kind that may be in the cluster's namespace."""
         namespace = self.values.resource.namespace
         return [
             values
@@ -259,13 +265,13 @@ class OperatedCluster(ABC):
         ]
 
     def closest(self, candidates: Sequence[ResourceValues]) -> ResourceValues | None:
-        """Return the resource whose file is closest to its own, or None if there is not exactly one."""
+        """Return the candidate whose file is closest to the cluster's file, or None unless exactly one is closest."""
         best = max(map(self.closeness, candidates), default=0)
         found = [values for values in candidates if self.closeness(values) == best]
         return found[0] if len(found) == 1 else None
 
     def closeness(self, values: ResourceValues) -> int:
-        """Return how many leading parts another resource's path shares with its own."""
+        """Return how many leading path components a resource's file shares with the cluster's file."""
         own, other = (resource.resource.file.split("/") for resource in (self.values, values))
         pairs = enumerate(zip(own, other, strict=False))
         return next((index for index, (first, second) in pairs if first != second), len(own))

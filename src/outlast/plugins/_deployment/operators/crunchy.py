@@ -52,12 +52,12 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @staticmethod
     def is_complete(data: Mapping[str, JsonValue]) -> bool:
-        """The definition requires these."""
+        """Return whether a spec has the fields that the CustomResourceDefinition requires."""
         return data.keys() >= {"instances", "postgresVersion"}
 
     @property
     def related(self) -> Sequence[ResourceValues]:
-        """One resource holds everything."""
+        """No related resources: the cluster's resource holds all settings."""
         return ()
 
     def _replicas(self) -> dict[Path, int]:
@@ -67,31 +67,37 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def instances(self) -> StatedNumber:
-        """The sum over all sets."""
+        """The number of PostgreSQL servers, summed over all instance sets."""
         replicas = self._replicas()
         return StatedNumber(self.values.place("spec", "instances", 0, "replicas"), sum(replicas.values()))
 
     @property
     def is_replica(self) -> bool:
-        """``spec.standby``, whose ``enabled`` is true by default."""
+        """Whether ``spec.standby`` makes this a standby cluster. Its ``enabled`` field is true by default."""
         return self.values.has("spec", "standby") and self.values.switch(
             "spec", "standby", "enabled", default=True
         )
 
     @property
     def failsafe_mode(self) -> FileSetting:
-        """Off by default."""
+        """Patroni's ``failsafe_mode`` setting, which is off by default."""
         return self.dynamic("failsafe_mode")
 
     @property
     def disabled_failover(self) -> FileSetting | None:
-        """Patroni's maintenance mode. With ``spec.paused``, only the operator stops."""
+        """Patroni's ``pause`` setting if it is on.
+
+        ``spec.paused`` does not count, because it stops only the operator.
+        """
         pause = self.dynamic("pause")
         return pause if parse_bool(pause.value) else None
 
     @property
     def spread(self) -> PodSpread:
-        """By default, the operator prefers different nodes and zones. The set with the weakest rules counts."""
+        """The rules that keep the pods apart, from the instance set with the weakest rules.
+
+        By default, the operator prefers different nodes and zones.
+        """
         values = self.values
         has_default = not values.switch("spec", "disableDefaultPodScheduling", default=False)
         replicas = self._replicas()
@@ -102,13 +108,14 @@ class CrunchyCluster(PatroniOperatedCluster):
             )
             spread.add_anti_affinity(values, (*path, "affinity", "podAntiAffinity"))
             spread.add_constraints(values, (*path, "topologySpreadConstraints"))
-            if count == 1 and values.has(*path, "affinity", "nodeAffinity"):  # each set has its own place
+            # A single-pod set with a node affinity is assumed to have a node and a zone to itself.
+            if count == 1 and values.has(*path, "affinity", "nodeAffinity"):
                 spread.required |= {NODE_KEY, ZONE_KEY}
             spreads.append(spread)
         return min(spreads, key=lambda spread: (len(spread.required), len(spread.preferred)))
 
     def _budgets(self) -> Iterator[tuple[FileSetting, int, int]]:
-        """Yield each set's setting, how many of its pods must stay, and how many it has."""
+        """Yield for each instance set its ``minAvailable`` setting, the number of pods that must stay, and its size."""
         for path, count in self._replicas().items():
             stated = self.values.at(*path, "minAvailable")
             if stated.text.endswith("%"):
@@ -118,7 +125,7 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def missing_budget(self) -> FileSetting | None:
-        """A set with one replica gets no budget by default."""
+        """``minAvailable`` if no instance set has a disruption budget. A set with one replica has none by default."""
         budgets = list(self._budgets())
         return None if any(staying for _, staying, _ in budgets) else budgets[0][0]
 
@@ -128,7 +135,7 @@ class CrunchyCluster(PatroniOperatedCluster):
         return next((at for at, staying, count in self._budgets() if staying >= count > 0), None)
 
     def poolers(self) -> Iterator[StatedNumber]:
-        """PgBouncer has one pod by default."""
+        """Yield the number of PgBouncer pods, which is one by default."""
         path = ("spec", "proxy", "pgBouncer", "replicas")
         if self.values.has(*path[:-1]):
             yield StatedNumber(self.values.at(*path), self.values.integer(*path, default=1))
@@ -142,11 +149,11 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def uses_slots(self) -> bool:
-        """The operator turns them off by default."""
+        """Whether the standbys have replication slots. The operator turns slots off by default."""
         return bool(parse_bool(self.dynamic("postgresql", "use_slots").value))
 
     def wal_volumes(self) -> Iterator[StatedNumber]:
-        """``walVolumeClaimSpec``, or else ``dataVolumeClaimSpec``."""
+        """Yield the size in bytes of each set's ``walVolumeClaimSpec``, or else of its ``dataVolumeClaimSpec``."""
         for path in self.values.entries("spec", "instances"):
             claim = (
                 "walVolumeClaimSpec"
@@ -158,12 +165,13 @@ class CrunchyCluster(PatroniOperatedCluster):
                 yield StatedNumber(self.values.at(*size), size_bytes)
 
     def _repositories(self) -> list[Path]:
-        is_enabled = self.values.switch("spec", "backups", "enabled", default=True)  # only Percona's has this
+        # Only Percona's operator has this setting.
+        is_enabled = self.values.switch("spec", "backups", "enabled", default=True)
         return self.values.entries(*_PGBACKREST, "repos") if is_enabled else []
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """``spec.backups``, or Percona's switch in it."""
+        """``spec.backups``, or Percona's ``spec.backups.enabled``, if there is no backup repository. Otherwise None."""
         if self._repositories():
             return None
         enabled = self.values.at("spec", "backups", "enabled")
@@ -171,16 +179,19 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def unscheduled_archive(self) -> FileSetting | None:
-        """The operator takes only a first backup by itself."""
+        """The repositories' section if none has a schedule. The operator takes only the first backup automatically."""
         repositories = self._repositories()
         if not repositories or any(self.values.has(*path, "schedules") for path in repositories):
             return None
         return self.values.place(*_PGBACKREST, "repos")
 
     def _archives(self) -> Iterator[WalArchive]:
-        """Every cluster has the stanza ``db``, so only the path tells them apart."""
+        """Yield the archives in object storage.
+
+        Every cluster uses the stanza ``db``, so only the path separates them.
+        """
         values = self.values
-        if self.is_replica:  # it reads the archive of the cluster that it follows
+        if self.is_replica:  # A standby cluster reads the archive of the cluster that it follows.
             return
         for repository in self._repositories():
             for kind, key in _BUCKETS.items():
@@ -205,4 +216,4 @@ class PerconaCluster(CrunchyCluster):
 
     OPERATOR = "Percona's operator"
     LIVE_RESOURCES = "perconapgclusters"
-    PARAMETERS = CrunchyCluster.PARAMETERS[1:]  # its spec.config has only files
+    PARAMETERS = CrunchyCluster.PARAMETERS[1:]  # Percona's spec.config holds only files, and no parameters.

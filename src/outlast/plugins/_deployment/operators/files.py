@@ -19,7 +19,7 @@ _NAME: Final = re.compile(r".*\.(ya?ml|json)(\.(j2|jinja2?|tpl|tmpl|tftpl|templa
 
 
 def manifest_paths(listed: Sequence[ListedFile]) -> Iterator[str]:
-    """Yield the files that the user named, and the YAML and JSON in directories, except those of old copies."""
+    """Yield the files that the user named, and the YAML and JSON files in directories that do not hold old copies."""
     for file in listed:
         if not file.root or _may_be_manifest(file):
             yield file.path
@@ -32,13 +32,13 @@ def _may_be_manifest(file: ListedFile) -> bool:
 
 
 def _holds_old_copies(directory: str) -> bool:
-    """A directory named ``backup`` usually holds the resources for backups."""
+    """Return whether a directory holds old copies. ``backup`` is exempt: it usually holds backup resources."""
     return directory.lower() not in ("backup", "backups") and is_spare_directory(directory, ())
 
 
 def read_manifest(path: str) -> Source | None:
     """Return a file's text, or None if it is not a readable regular file within the limit."""
-    if not os.path.isfile(path):  # noqa: PTH113 - it raises for no name
+    if not os.path.isfile(path):  # noqa: PTH113 - unlike pathlib, this never raises for an invalid name
         return None
     try:
         with open(path, "rb") as file:  # noqa: PTH123 - pathlib is slower

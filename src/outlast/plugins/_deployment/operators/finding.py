@@ -34,20 +34,20 @@ from outlast.plugins._deployment.operators.resource import ResourceValues
 
 _WORDS: Final = (*GROUPS, *ZALANDO_OPTIONS)
 _STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()", re.MULTILINE)
-"""A line of a template that decides which other lines exist."""
+"""Matches a template statement, such as a loop or a condition, which decides which other lines exist."""
 _STATEMENT_IN_COMMENT: Final = re.compile(r"#@ |#@[a-z]+/|#% ")
-"""Those of ytt and makejinja, which YAML would skip."""
+"""Matches the template statements of ytt and makejinja, which a YAML parser would skip as comments."""
 _EXPRESSION: Final = re.compile(r"\$?\{\{.{0,300}?\}\}|\$\{[^{}\n]{0,300}\}|#\{.{0,300}?\}#|<%=.{0,300}?%>")
 _MASK: Final = "$unrendered"
 
 
 @dataclass(slots=True)
 class OperatorManifests:
-    """What some files hold for the operators.
+    """The Kubernetes operators' clusters that were found in some files.
 
     Attributes:
-        errors: The syntax error in each document of a cluster that is not a template.
-        files: The files that were read in full, and that have a resource of an operator.
+        errors: The syntax errors in the cluster documents that are not templates.
+        files: The files that have an operator's resource and were read completely.
     """
 
     clusters: list[OperatedCluster] = field(default_factory=list)
@@ -55,7 +55,7 @@ class OperatorManifests:
     files: set[str] = field(default_factory=set)
 
     def named(self, name: str) -> list[OperatedCluster]:
-        """Return the cluster that has a name, or else all whose resource has it."""
+        """Return the cluster with this unique name, or else all clusters whose resource has this name."""
         exact = [cluster for cluster in self.clusters if cluster.name == name]
         return exact or [cluster for cluster in self.clusters if cluster.values.resource.name == name]
 
@@ -83,7 +83,7 @@ def manifests_in(
     """Return the clusters in some texts.
 
     Args:
-        taken_names: Those of the other clusters in the user's files.
+        taken_names: The names of the other clusters in the user's files.
         is_alone: Whether the texts may be only some of the files that belong together.
     """
     found, unread = OperatorManifests(), list[ManifestDocument]()
@@ -107,7 +107,7 @@ def manifests_in(
 def _resources(
     source: Source, errors: list[ConfigError], unread: list[ManifestDocument]
 ) -> Iterator[ManifestResource]:
-    """Yield a file's resources for the operators. Add to the lists what cannot be read."""
+    """Yield a file's operator resources. Append syntax errors to ``errors``, and templates to ``unread``."""
     for document in documents_in(source):
         if not any(word in document.text for word in _WORDS):
             continue
@@ -131,7 +131,7 @@ def _is_chart_template(document: ManifestDocument) -> bool:
 
 
 def _parsed(document: ManifestDocument) -> list[ManifestResource]:
-    """A template that only fills in values parses once those are masked. Raises ConfigError."""
+    """Parse a document, masking template expressions that only fill in values. Raises ConfigError."""
     if _STATEMENT_IN_COMMENT.search(document.text):
         raise ConfigError("this is a template", file=document.file, line=document.line)
     if "#{" not in document.text:
@@ -144,7 +144,11 @@ def _parsed(document: ManifestDocument) -> list[ManifestResource]:
 
 
 def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -> list[ResourceValues]:
-    """A patch is left out if the files have a whole resource of its kind, for which it then counts."""
+    """Return the resources with the changes that overlays may make to them.
+
+    A patch file is left out if the files have a complete resource of the same kind, because the patch is then
+    treated as a change to that resource.
+    """
     values = [
         ResourceValues(
             resource,
@@ -155,7 +159,7 @@ def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -
         )
         for resource in resources
     ]
-    # A fragment that has a status is a test's assertion.
+    # Drop the fragments that have a status, because they are assertions of a test.
     values = [own for own in values if not (own.is_fragment and own.resource.get("status"))]
     whole = {own.resource.kind for own in values if not own.is_fragment}
     return [own for own in values if not (graph.is_patch(own.resource.file) and own.resource.kind in whole)]
@@ -167,7 +171,7 @@ def _is_complete(resource: ManifestResource) -> bool:
 
 
 def _names(clusters: Sequence[OperatedCluster], taken: Collection[str]) -> list[str]:
-    """Qualify a name that repeats by its namespace, or else its directory, its file, or its line."""
+    """Return a unique name for each cluster. A repeated name is qualified by namespace, directory, file or line."""
     resources = [cluster.values.resource for cluster in clusters]
     bases = [re.sub(r"[^\w.-]+", "-", resource.name).strip("-") or "cluster" for resource in resources]
     names: list[str] = []

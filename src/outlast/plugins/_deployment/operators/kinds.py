@@ -19,7 +19,7 @@ CLUSTER_TYPES: Final[Mapping[tuple[str, str], type[OperatedCluster]]] = {
     ("postgres-operator.crunchydata.com", "PostgresCluster"): CrunchyCluster,
     ("pgv2.percona.com", "PerconaPGCluster"): PerconaCluster,
 }
-"""By API group and kind."""
+"""The class that models each operator's cluster resource, by API group and kind."""
 GROUPS: Final = (*(group for group, _ in CLUSTER_TYPES), "barmancloud.cnpg.io")
 ZALANDO_OPTIONS: Final = ("enable_pod_antiaffinity", "pod_role_label", "cluster_name_label")
 """A ConfigMap with one of these keys configures Zalando's operator."""
@@ -40,7 +40,7 @@ def may_be_template(text: str) -> bool:
 
 
 def cluster_type_in(document: str) -> type[OperatedCluster] | None:
-    """Return the type of the cluster that a document starts, even if it is a template or does not parse."""
+    """Return the class for the cluster in a document, or None. This works even for a template or invalid YAML."""
     for (group, kind), cluster_type in CLUSTER_TYPES.items():
         patterns = (
             rf"""(^apiVersion|"apiVersion"):[ \t]*["']?{re.escape(group)}/""",

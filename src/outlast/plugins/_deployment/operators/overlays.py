@@ -27,7 +27,7 @@ from outlast.plugins._deployment.operators.resource import ResourceChange, Unkno
 
 KUSTOMIZATION_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 DEPLOYER_WORDS: Final = ("kustomize.toolkit.fluxcd.io", "argoproj.io")
-"""A file without one of these has no overlay, unless it is a kustomization by its name."""
+"""The API groups of Flux and Argo CD. Only kustomization files and files with one of these can define overlays."""
 
 
 @dataclass(eq=False)
@@ -64,7 +64,10 @@ def _absolute(path: Path | str) -> Path:
 
 
 class OverlayGraph:
-    """The overlays in some files. One whose contents are not known may change any resource."""
+    """The overlays in some files, and how they include each other.
+
+    An overlay whose contents are not known is assumed to apply to any resource.
+    """
 
     def __init__(self, sources: Iterable[Source]) -> None:
         self._by_directory: dict[Path, _Overlay] = {}
@@ -72,7 +75,8 @@ class OverlayGraph:
         self._listing: dict[Path, list[_Overlay]] = defaultdict(list)
         for source in sources:
             self._add(source)
-        for overlay in self._overlays:  # grows with the components that are outside the user's arguments
+        # The list grows during the loop, as components outside the user's arguments are found.
+        for overlay in self._overlays:
             self._link(overlay)
         self._patch_files = {
             _absolute(overlay.directory / name)
@@ -85,7 +89,7 @@ class OverlayGraph:
         return _absolute(file) in self._patch_files
 
     def is_left_out(self, file: str) -> bool:
-        """Return whether the kustomization beside a file omits it, and no other one lists it."""
+        """Return whether the kustomization in a file's directory omits the file, and no other one lists it."""
         path = _absolute(file)
         return path.parent in self._by_directory and path not in self._listing
 
@@ -106,9 +110,9 @@ class OverlayGraph:
         return changes
 
     def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
-        """A component that nothing here uses is meant for resources that are not known."""
+        """Return whether one of ``overlays`` may use a component. A component with no known user may apply to any."""
         users = [component]
-        for user in users:  # grows while it is walked
+        for user in users:  # The list grows during the loop.
             users += [outer for outer in user.users if user.is_component and outer not in users]
         return not component.users or any(user in overlays for user in users)
 
@@ -120,13 +124,16 @@ class OverlayGraph:
     def _above(self, file: str) -> list[_Overlay]:
         path = _absolute(file)
         found = [*self._listing.get(path, ()), *self._taking_all_of(path)]
-        for overlay in found:  # grows while it is walked
+        for overlay in found:  # The list grows during the loop.
             outer = self._taking_all_of(overlay.directory) if overlay.is_renderable else []
             found += [user for user in dict.fromkeys([*overlay.users, *outer]) if user not in found]
         return found
 
     def _taking_all_of(self, path: Path) -> list[_Overlay]:
-        """Flux and Argo CD take everything below a directory that has no kustomization."""
+        """Return the overlays that deploy ``path`` by listing one of its parent directories.
+
+        Flux and Argo CD deploy everything below a directory that has no kustomization.
+        """
         directories = takewhile(lambda directory: directory not in self._by_directory, path.parents)
         return [overlay for directory in directories for overlay in self._listing.get(directory, ())]
 
@@ -139,7 +146,9 @@ class OverlayGraph:
             try:
                 data = data_of(document)
             except ConfigError:
-                if is_kustomization:  # it is a template, which may deploy and change anything beside it
+                # The kustomization is probably a template, which may deploy and change anything in its
+                # directory.
+                if is_kustomization:
                     self._overlays.append(
                         _Overlay(source.file, {}, directory, [directory], has_unread_part=True)
                     )
@@ -193,11 +202,14 @@ def _deployers(file: str, spec: Any, directory: Path) -> Iterator[_Overlay]:
 
 
 def _deployer(file: str, section: Mapping[str, Any], path: object, directory: Path) -> _Overlay:
-    """Its path starts at the root of a repository, which is one of the directories above its file."""
+    """Return the overlay for a Flux or Argo CD source.
+
+    ``path`` is relative to the repository's root, which may be any directory above ``file``.
+    """
     if has_placeholder(path):
         return _Overlay(file, section, directory, None)
     roots = (_absolute(root / str(path).lstrip("/")) for root in (directory, *directory.parents))
-    found = [root for root in roots if os.path.isdir(root)]  # noqa: PTH112 - it raises for no name
+    found = [root for root in roots if os.path.isdir(root)]  # noqa: PTH112 - this never raises for a bad name
     return _Overlay(file, section, found[0] if found else directory, found)
 
 

@@ -20,13 +20,18 @@ EVERYTHING: Final[tuple[KeyPath, ...]] = ((),)
 
 @dataclass(frozen=True, slots=True)
 class OverlayPatch:
-    """The paths that something may set, and the resources that it selects. A selector of labels may match any."""
+    """A change that an overlay may make.
+
+    Attributes:
+        target: The selector for the affected resources. Label selectors are assumed to match every resource.
+        paths: The key paths that the patch may set.
+    """
 
     target: Mapping[str, Any]
     paths: tuple[KeyPath, ...]
 
     def selects(self, resource: ManifestResource) -> bool:
-        """Return whether it may apply to a resource. An earlier overlay may have added to the resource's name."""
+        """Return whether the patch may apply to a resource, even if an overlay has added a name prefix or suffix."""
         name = str(self.target.get("name") or "")
         may_have_name = (
             has_placeholder([name, resource.name]) or resource.name in name or _may_match(name, resource.name)
@@ -38,7 +43,11 @@ class OverlayPatch:
 
 
 def _may_match(pattern: str, value: str) -> bool:
-    """A pattern with more than alternatives is not run, because it could take very long."""
+    """Return whether a regular expression may match a value.
+
+    Only plain alternatives are evaluated. Any other pattern is assumed to match, because it could take very
+    long to run.
+    """
     return (
         not re.fullmatch(r"[\w|()-]+|[\w.-]+", pattern)
         or value in re.split(r"[|()]", pattern)
@@ -80,12 +89,12 @@ def patch_files(section: Mapping[str, Any]) -> Iterator[str]:
 
 
 def listed(value: Any) -> list[Any]:
-    """Return a list, or an empty one for any other value."""
+    """Return ``value`` if it is a list, or else an empty list."""
     return value if isinstance(value, list) else []
 
 
 def _documents(text: str | None) -> list[Any] | None:
-    """Return None for a text that is missing or does not parse."""
+    """Return the parsed YAML documents of a text, or None if the text is missing or does not parse."""
     try:
         return None if text is None else [data_of(document) for document in documents_in(Source("", text))]
     except ConfigError:
@@ -119,7 +128,11 @@ def _own_target(patch: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _operation_paths(step: Any) -> Iterator[KeyPath]:
-    """Yield what a step of a JSON patch changes. Adding or removing an item moves the others of its list."""
+    """Yield the paths that a JSON patch operation changes.
+
+    An operation on a list item counts for the whole list, because adding or removing an item shifts the
+    others.
+    """
     if not isinstance(step, dict) or step.get("op") == "test":
         return
     for pointer in (step.get("path"), step.get("from") if step.get("op") == "move" else None):
@@ -159,12 +172,16 @@ def _replacements(documents: list[Any] | None) -> Iterator[OverlayPatch]:
 
 
 def _field_path(field: str) -> KeyPath:
-    """Return a dotted path as far as its first selector, such as ``[name=db]`` or ``*``."""
+    """Return the keys of a dotted path up to its first selector, such as ``[name=db]`` or ``*``."""
     return _up_to_placeholder(re.split(r"[\[*]", field)[0].split("."))
 
 
 def _transformers(documents: list[Any] | None, read: TextReader) -> Iterator[OverlayPatch]:
-    """Of the built-in transformers, only those for labels and images are known to be harmless."""
+    """Yield the changes of Kustomize's transformers.
+
+    The label and image transformers are harmless. Any unrecognised transformer is assumed to change
+    everything.
+    """
     if documents is None:
         yield OverlayPatch({}, EVERYTHING)
         return

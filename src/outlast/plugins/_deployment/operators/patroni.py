@@ -25,7 +25,7 @@ class PatroniOperatedCluster(OperatedCluster):
     DYNAMIC: ClassVar[Path]
     """The section with Patroni's dynamic settings."""
     TIMING: ClassVar[dict[str, Path]]
-    """Where ``ttl``, ``loop_wait`` and ``retry_timeout`` are."""
+    """The paths of ``ttl``, ``loop_wait`` and ``retry_timeout`` in the resource."""
 
     @property
     @abstractmethod
@@ -38,7 +38,11 @@ class PatroniOperatedCluster(OperatedCluster):
 
     @property
     def synchronous(self) -> SynchronousCommits:
-        """Patroni lowers the count to the standbys that it has. In strict mode, it insists on one."""
+        """The synchronous replication settings.
+
+        Patroni lowers the count to the number of available standbys. In strict mode, it still requires one
+        standby.
+        """
         mode = self.dynamic("synchronous_mode")
         if not parse_bool(mode.value) and mode.word != "quorum":
             return SynchronousCommits(mode, 0, insists=False, insists_at=mode)
@@ -55,10 +59,11 @@ class PatroniOperatedCluster(OperatedCluster):
 
     @property
     def failover_wait(self) -> FailoverWait:
-        """The leader key expires between ttl - loop_wait and ttl after a failure."""
+        """The wait before a failover. The leader key expires between ttl - loop_wait and ttl after a failure."""
         timing = effective_timing(self.asked_timing)
         ttl_s, loop_wait_s = timing["ttl"], timing["loop_wait"]
         parts = f"up to {ttl_s} s until the leader key expires, and {loop_wait_s} s until a standby notices"
         setting = StatedNumber(self.values.at(*self.TIMING["ttl"]), ttl_s)
-        shortest_s = ttl_s - max(loop_wait_s, self.asked_timing["loop_wait"])  # before 3.2, as it is asked
+        # Patroni before 3.2 uses loop_wait as configured, without lowering it.
+        shortest_s = ttl_s - max(loop_wait_s, self.asked_timing["loop_wait"])
         return FailoverWait(setting, shortest_s, ttl_s + loop_wait_s, parts)

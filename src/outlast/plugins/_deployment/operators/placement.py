@@ -18,7 +18,7 @@ class PodSpread:
     """The topology keys over which a cluster's pods are spread.
 
     Attributes:
-        at: The setting that says most about it.
+        at: The most relevant setting, at which a finding is reported.
         pinned_by: The setting that allows only one node, if any.
     """
 

@@ -13,7 +13,7 @@ from outlast.plugins._deployment.formats.manifests import ManifestResource
 from outlast.plugins._deployment.formats.settings import MANIFEST, FileSetting
 
 _OTHER_PLACEHOLDER: Final = re.compile(r'<[^<>\n]+>|\{(?!\s*")[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{')
-"""As in a tutorial, a format string, or a file that SOPS has encrypted. A JSON object is none."""
+"""Matches the placeholders of tutorials and format strings, and SOPS-encrypted values, but not a JSON object."""
 _QUANTITY: Final = re.compile(r"(\d{1,20}(?:\.\d+)?)(?:([kKMGTP])(i?))?")
 
 
@@ -22,7 +22,7 @@ class UnknownCause:
     """Why a value is not known.
 
     Attributes:
-        reason: Follows the names of the settings, as in "may be changed by prod/kustomization.yaml".
+        reason: The explanation for the report, such as "prod/kustomization.yaml may change the value".
         overlay: The directory that Kustomize can render to show the value, or "".
     """
 
@@ -36,13 +36,13 @@ FRAGMENT: Final = UnknownCause("this is only a part of a resource, such as a pat
 
 @dataclass(frozen=True, slots=True)
 class ResourceChange:
-    """A path at or below which something else may set values. The empty path stands for the whole resource."""
+    """A path at or below which an overlay may set values. The empty path stands for the whole resource."""
 
     path: tuple[str, ...]
     cause: UnknownCause
 
     def affects(self, path: Path, *, with_content: bool) -> bool:
-        """Return whether it may change the value at a path, or with_content, any value below that."""
+        """Return whether the change may affect the value at ``path`` or, if ``with_content``, any value below it."""
         is_above = len(self.path) <= len(path)
         return (is_above or with_content) and all(
             changed == str(key) for changed, key in zip(self.path, path, strict=False)
@@ -69,14 +69,16 @@ class WrongTypeError(Exception):
 
 @dataclass(eq=False)
 class ResourceValues:
-    """A resource, with what may change it before it reaches the cluster.
+    """A Kubernetes resource, with the changes that overlays may make before it is applied.
 
-    Every accessor raises UnknownValueError for a value that is not known, so a rule cannot mistake one.
+    ``at`` and the typed accessors raise UnknownValueError if the final value is not known, so that a rule
+    cannot rely on a placeholder by mistake. ``place`` returns a value as written.
 
     Attributes:
-        overlays: The Kustomize and Flux files that deploy it.
-        is_fragment: Whether another file has the rest of it.
-        is_left_out: Whether the kustomization beside it omits it, and no other one lists it.
+        overlays: The Kustomize and Flux files that deploy the resource.
+        is_fragment: Whether this is only a part of a resource, such as a patch.
+        is_left_out: Whether the kustomization in the same directory omits the file, and no other
+            kustomization lists it.
     """
 
     resource: ManifestResource
@@ -92,7 +94,7 @@ class ResourceValues:
         return FileSetting(MANIFEST, resource.file, line, path, resource.get(*path), not self.is_fragment)
 
     def at(self, *path: str | int) -> FileSetting:
-        """Return a setting. A section or a list is known only if all of its content is."""
+        """Return a setting with its final value. Raises UnknownValueError if any part of the value is unknown."""
         setting = self._unchanged(path, with_content=True)
         if has_placeholder(setting.value):
             raise UnknownValueError(setting, VARIABLE)
@@ -112,7 +114,7 @@ class ResourceValues:
         return [(*path, index) for index in range(len(items))]
 
     def known_below(self, *path: str | int) -> Iterator[FileSetting]:
-        """Yield the settings of a section that are stated and known."""
+        """Yield the settings of a section that are explicitly set and whose final value is known."""
         section = self.resource.get(*path)
         if not isinstance(section, dict):
             return
@@ -137,7 +139,7 @@ class ResourceValues:
                 yield unknown
 
     def may_be(self, text: str, *path: str | int) -> bool:
-        """Return whether a setting has a value, or is not known."""
+        """Return whether the setting at ``path`` equals ``text``, or may do so because its value is not known."""
         try:
             return self.at(*path).text == text
         except UnknownValueError:

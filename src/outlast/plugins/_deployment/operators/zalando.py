@@ -51,12 +51,12 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @staticmethod
     def is_complete(data: Mapping[str, JsonValue]) -> bool:
-        """The definition requires these."""
+        """Return whether a spec has the fields that the CustomResourceDefinition requires."""
         return data.keys() >= {"numberOfInstances", "volume", "postgresql"}
 
     @cached_property
     def related(self) -> Sequence[ResourceValues]:
-        """The operator's configuration, if the files have just one, or just one that is closest."""
+        """The operator's configuration resource that is closest to the cluster's file, or nothing if there is a tie."""
         found = [
             values
             for values in self.resources
@@ -75,7 +75,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def instances(self) -> StatedNumber:
-        """The operator's limits apply if they are known."""
+        """The number of servers, within the operator's ``min_instances`` and ``max_instances`` if those are known."""
         path = ("spec", "numberOfInstances")
         stated = StatedNumber(self.values.at(*path), self.values.integer(*path, default=1))
         if not self.related:
@@ -87,7 +87,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def low_instance_limit(self) -> FileSetting | None:
-        """``max_instances``, if it is known."""
+        """The operator's ``max_instances`` if it is known and allows fewer than three servers, or else None."""
         if not self.related:
             return None
         most = self.option("", "max_instances")
@@ -95,18 +95,18 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def is_replica(self) -> bool:
-        """``spec.standby``."""
+        """Whether ``spec.standby`` makes this a standby cluster."""
         return self.values.has("spec", "standby")
 
     @property
     def failsafe_mode(self) -> FileSetting:
-        """The manifest overrides the operator."""
+        """Patroni's ``failsafe_mode`` from the cluster's manifest, or else from the operator's configuration."""
         own = self.dynamic("failsafe_mode")
         return own or self.option("patroni", "enable_patroni_failsafe_mode") or own
 
     @property
     def spread(self) -> PodSpread:
-        """By default, nothing keeps the pods apart."""
+        """The rules that keep the pods apart. By default, there are none."""
         spread = PodSpread(self.values.place("spec", "topologySpreadConstraints"))
         spread.add_constraints(self.values, spread.at.path)
         if spread.required:
@@ -123,16 +123,16 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def missing_budget(self) -> FileSetting | None:
-        """The operator creates one by default."""
+        """The option that turns the disruption budget off, or None. The operator creates a budget by default."""
         enabled = self.option("kubernetes", "enable_pod_disruption_budget")
         return enabled if enabled.word == "off" else None
 
     @property
     def blocking_budget(self) -> None:
-        """The operator moves a primary off a node itself."""
+        """Always None, because the operator itself moves a primary off a node that is drained."""
 
     def poolers(self) -> Iterator[StatedNumber]:
-        """A pooler has two pods by default."""
+        """Yield the number of pods of the connection pooler, which is two by default."""
         values = self.values
         if not values.switch(
             "spec", "enableConnectionPooler", default=values.has("spec", "connectionPooler")
@@ -145,15 +145,15 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def stalled_primary_wait(self) -> None:
-        """The manifest has no field for primary_start_timeout."""
+        """Always None, because the manifest has no field for primary_start_timeout."""
 
     @property
     def uses_slots(self) -> bool:
-        """Spilo turns them on."""
+        """Always True, because Spilo turns replication slots on."""
         return True
 
     def wal_volumes(self) -> Iterator[StatedNumber]:
-        """WAL shares the volume of the data."""
+        """Yield the size in bytes of the data volume, which also holds the WAL."""
         if size_bytes := self.values.size_bytes("spec", "volume", "size"):
             yield StatedNumber(self.values.at("spec", "volume", "size"), size_bytes)
 
@@ -162,7 +162,11 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """Spilo takes its bucket from variables, which a ConfigMap or a Secret of the operator may hold."""
+        """The place where a backup would be enabled, or None if a backup may be configured.
+
+        Spilo reads its bucket from variables, so any ConfigMap or Secret with variables for the pods may
+        configure a backup.
+        """
         is_configured = (
             self.values.switch("spec", "enableLogicalBackup", default=False)
             or any(map(_BACKUP_VARIABLE.match, self._variables()))
@@ -174,11 +178,14 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def unscheduled_archive(self) -> None:
-        """Spilo takes a base backup every day."""
+        """Always None, because Spilo takes a base backup every day."""
 
     @property
     def disabled_archiving(self) -> FileSetting | None:
-        """The manifest's archive_mode overrides Spilo's."""
+        """The manifest's ``archive_mode`` if it turns archiving off although a bucket is configured, or None.
+
+        The manifest's value overrides Spilo's.
+        """
         mode = self.parameter("archive_mode")
         if as_boolean(mode.value) is not False:
             return None
@@ -188,7 +195,10 @@ class ZalandoCluster(PatroniOperatedCluster):
         return mode if has_bucket else None
 
     def _archives(self) -> Iterator[WalArchive]:
-        """Without a whole prefix, the path has the cluster's name and its UID."""
+        """Yield the archives that are set by an explicit prefix variable.
+
+        Other archives cannot collide, because their path contains the cluster's name and UID.
+        """
         variables = self._variables()
         endpoint = [
             (self.values, (*variables[name], "value")) for name in variables.keys() & {"AWS_ENDPOINT"}
