@@ -1,1 +1,1 @@
-"""Runs the rules of a review. ``rule.py`` defines a rule, and each plugin keeps its own in ``_rules``."""
+"""Runs the rules of a review. ``rule.py`` defines the rule type, and each plugin keeps its rules in ``_rules``."""

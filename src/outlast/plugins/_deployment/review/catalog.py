@@ -52,13 +52,13 @@ def _fact_rules() -> Iterator[ReviewRule]:
 
 
 def require_rules(names: Iterable[str], key: str) -> None:
-    """Raise ConfigError for a name that no rule has. key: the option or setting that gave the names."""
+    """Raise ConfigError for an unknown rule name. ``key`` is the option or setting that supplied the names."""
     for name in names:
         if name not in all_rules():
             raise ConfigError(f"there is no rule named {name!r}", key=key, hint=spelling_hint(name))
 
 
 def spelling_hint(name: str) -> str:
-    """Return how to find the rule that an unknown name may mean."""
+    """Return a hint for an unknown rule name: the closest name, or else the command that lists the rules."""
     close = get_close_matches(name, all_rules(), n=1)
     return f"did you mean {close[0]!r}?" if close else "run 'outlast ls rules' to list the rules"

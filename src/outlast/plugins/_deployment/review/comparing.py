@@ -14,10 +14,12 @@ from outlast.plugins._deployment.review.rule import Problem
 def differing(
     settings: Sequence[FileSetting], default: str = "", *, adopts: bool = False, is_certain: bool = True
 ) -> Iterator[Problem]:
-    """Yield the settings that differ from the most common value. ``{other}`` is a file that has that value.
+    """Yield a problem for each setting that differs from the most common value.
+
+    The placeholder ``{other}`` is set to a file that has the most common value.
 
     Args:
-        adopts: Whether the fix is to take the value of a majority.
+        adopts: Whether to offer a fix that sets the most common value, if a majority has it.
     """
     values = [setting.text.strip("/") or default for setting in settings]
     if not values:
@@ -32,7 +34,7 @@ def differing(
 
 
 def repeated(settings: Iterable[FileSetting]) -> Iterator[Problem]:
-    """Yield the settings that repeat an earlier one's value. ``{other}`` is the place of that one."""
+    """Yield a problem for each setting that repeats an earlier value. ``{other}`` is the earlier setting's location."""
     seen: dict[str, FileSetting] = {}
     for setting in settings:
         is_literal = re.fullmatch(r"[\w.:-]+", setting.text)
@@ -46,7 +48,10 @@ def closest(word: str, known: Iterable[str]) -> str:
 
 
 def misspelt(settings: FileSettings, known: Sequence[str], *, is_certain: bool = True) -> Iterator[Problem]:
-    """Yield the keys that are at most two letters away from a known key, ``{right}``, which is missing."""
+    """Yield a problem for each key that is at most two letters away from a known key that is not set.
+
+    The placeholder ``{right}`` is set to the known key.
+    """
     names = {name.lower().replace("-", "_"): name for name in known}
     for key, setting in settings.entries.items():
         right = names.get(closest(key, names)) if key not in known else ""

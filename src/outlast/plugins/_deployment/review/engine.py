@@ -1,4 +1,4 @@
-"""Runs every check on a deployment, and words what they find."""
+"""Runs every check on a deployment, and turns the problems into report items."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _RESTART_POSTGRES: Final = "Then restart PostgreSQL, standbys first."
 _REGISTER: Final = "Then register the node again with --force, and restart repmgrd."
 _RESTART_PGBOUNCER: Final = "This setting needs a restart of PgBouncer, which drops its clients."
 _PGBOUNCER_READS_ONCE: Final = ("listen_", "unix_socket_", "pkt_buf", "so_reuseport", "disable_pqexec")
-"""The starts of the settings that rules report and that SHOW CONFIG lists as not changeable."""
+"""Name prefixes of the PgBouncer settings that need a restart. SHOW CONFIG lists them as not changeable."""
 _ROLLOUTS: Final = {
     "postgresql": _RELOAD_POSTGRES,
     "pg_hba": _RELOAD_POSTGRES,
@@ -43,12 +43,12 @@ _ROLLOUTS: Final = {
     "pgpool": "Then restart Pgpool-II.",
     "unit": "Then run systemctl daemon-reload.",
 }
-"""How a correction takes effect, by the start of its setting's format and key. The first match counts."""
+"""The step that applies a correction, by a prefix of the setting's ``FORMAT KEY``. The first match is used."""
 
 
 def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
     """Return what is wrong or risky in the user's files, each with its fix if it has one."""
-    # What a lab would supply has no file.
+    # Skip the problems without a file, which concern only what a lab would supply.
     problems = [
         (check.rule, problem)
         for check in all_checks()
@@ -65,14 +65,14 @@ def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
         if problem.at.file in garbled and not rule.hides_others:
             continue
         if rule is not SYNTAX and not problem.at and (problem.at.file, problem.at.key) in unparsed:
-            continue  # the setting only seems to be missing
+            continue  # The setting only seems to be missing, because its line has a syntax error.
         if reported.isdisjoint((at.file, at.line) for at in problem.unless_reported):
             found.setdefault(item_of(rule, problem, deployment), problem.fix)
     return found
 
 
 def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> ReviewItem:
-    """Return a problem in the words of its rule."""
+    """Return the report item for a problem, by filling in the rule's message templates."""
     at = problem.at
     is_comparable = not rule.compares_files or deployment.certainly_has(at.file)
     is_certain = problem.is_certain and at.is_certain and is_comparable

@@ -21,7 +21,7 @@ _COMMENT: Final = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class IgnoreComment:
-    """One rule in a comment. target: the line to which it applies, or None for the whole file."""
+    """One rule in an ignore comment. ``target`` is the line that the comment applies to, or None for the whole file."""
 
     rule: str
     file: str
@@ -29,7 +29,7 @@ class IgnoreComment:
     target: int | None
 
     def covers(self, item: ReviewItem) -> bool:
-        """Return whether it turns a finding off."""
+        """Return whether this comment suppresses a finding."""
         return (item.rule, item.file) == (self.rule, self.file) and self.target in (None, item.line)
 
 

@@ -24,10 +24,13 @@ class Problem:
     """A setting that breaks a rule.
 
     Attributes:
-        words: Fill the rule's texts, as do the setting's ``{key}`` and ``{value}``.
+        words: The values for the placeholders in the rule's message templates. ``{key}`` and ``{value}`` are
+            filled in from the setting.
         fix: The edit of the setting's file that removes the problem, if there is a mechanical one.
-        is_certain: False if something outside the files could put it right. An error then becomes a warning.
-        unless_reported: The problem is dropped if another rule reports the line of one of these.
+        is_certain: False if something outside the files could resolve the problem. An error then becomes a
+            warning.
+        unless_reported: Settings whose findings take precedence. This problem is dropped if another rule
+            reports the line of one of these settings.
     """
 
     at: FileSetting
@@ -39,15 +42,17 @@ class Problem:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleExample:
-    """Lines that break a rule, and lines that do not. The manual shows them, and a test reviews both.
+    """Lines that break a rule, and lines that do not. The manual shows both, and a test reviews both.
 
     Attributes:
-        cluster: The sound cluster into which the test puts them; see ``tests/support/sound_clusters.py``.
-        files: A pattern for the files that get the lines. If none matches, the test creates that file.
-        replaces: The text that they replace. The default is ``good``. Without that, they are appended.
-        given: Changes that both need first, each as a pattern of files, a text and its replacement.
-        has_escapes: Whether ``bad`` spells bytes that cannot be seen as Python does, such as ``\\r``.
-        rto_s: The RTO with which both are reviewed.
+        cluster: The correctly configured cluster into which the test puts the lines; see
+            ``tests/support/sound_clusters.py``.
+        files: A pattern for the files that get the lines. If no file matches, the test creates that file.
+        replaces: The text that the lines replace. By default, they replace ``good`` if the files contain it,
+            and are appended otherwise.
+        given: Changes to make first in both cases, each as a file pattern, an old text and its replacement.
+        has_escapes: Whether ``bad`` uses Python escapes, such as ``\\r``, for invisible bytes.
+        rto_s: The RTO with which both cases are reviewed.
     """
 
     cluster: str
@@ -65,20 +70,23 @@ class ReviewRule:
     """A mistake or a trade-off that the review reports.
 
     Attributes:
-        name: Users ignore the rule by it, so it never changes.
+        name: The rule's identifier. It must never change, because users refer to it in ignore comments.
         title: What is wrong, in general terms, for the list of rules.
         severity: An error breaks start-up, failover, replication, routing or the stated durability.
         summary: What the file contains. It names the setting.
         consequence: Why that matters.
         correction: What to change.
         cost: What the correction gives up, or "" if nothing.
-        usual_words: Fill the texts in the manual, and wherever a problem has no words of its own.
+        usual_words: Default values for the placeholders in the texts. They are used in the manual, and
+            wherever a problem supplies no value.
         source: The part of the program's source or manual, or the command, that confirms the rule.
-        example: None only for a rule about running hosts.
+        example: A bad and a good example. It is None only for a rule about running hosts.
         rollout: How the correction takes effect. None chooses the usual steps for the setting's file.
         needs_restart: Whether PostgreSQL must restart for the correction.
-        compares_files: Whether it is an error only among files that are known to belong to one cluster.
-        is_trade_off: Whether many sound clusters choose this. A report then gives it one line, at the end.
+        compares_files: Whether a violation is an error only among files that are known to belong to one
+            cluster.
+        is_trade_off: Whether many well-run clusters choose this setting. A report then gives the finding one
+            line, at the end.
         hides_others: Whether the other findings in the same file would mislead, and are dropped.
     """
 
