@@ -1,1 +1,1 @@
-"""What is known about a user's cluster, wherever it is tested."""
+"""Finds, parses, models and reviews a user's cluster configuration, independently of where it is tested."""

@@ -29,7 +29,11 @@ _SEPARATOR: Final = re.compile(r"[;&|(]+")
 
 
 class CommandLine(NamedTuple):
-    """A shell command in a file. setting: the name of its setting, or "" in a script."""
+    """A shell command in a file.
+
+    Attributes:
+        setting: The name of the setting that holds the command, or "" in a script.
+    """
 
     line: int
     setting: str
@@ -40,8 +44,8 @@ class ProgramCall(NamedTuple):
     """A program that a command names literally.
 
     Attributes:
-        sudo_user: The user that sudo runs it as, or "" without sudo.
-        is_wrapped: Whether it is an argument of an interpreter, ``env`` or the like.
+        sudo_user: The user that sudo runs the program as, or "" without sudo.
+        is_wrapped: Whether the program is an argument of an interpreter, ``env`` or the like.
     """
 
     program: str
@@ -56,9 +60,10 @@ def code_of(text: str) -> str:
 
 
 def without_comments(text: str) -> str:
-    """Return ``code_of`` a file, but leave one in the form of postgresql.conf to its parser.
+    """Return a file's text without comments, using the postgresql.conf parser for files in that format.
 
-    There, a comment needs no space before it, and a string may contain a ``#``.
+    In that format, a comment needs no space before it, and a string may contain a ``#``. Other files go
+    through ``code_of``.
     """
     if text.startswith("#!") or not is_conf(text):
         return code_of(text)
@@ -69,7 +74,7 @@ def without_comments(text: str) -> str:
 
 
 def significant_lines(text: str) -> tuple[str, ...]:
-    """Return what must be equal in two copies of a file: its lines, without comments and the space between words."""
+    """Return a file's non-empty lines without comments and with normalised whitespace, for comparing copies."""
     return tuple(" ".join(line.split()) for line in code_of(text).split("\n") if line.strip())
 
 
@@ -91,7 +96,8 @@ def command_lines(text: str) -> Iterator[CommandLine]:
             )
         return
     for number, line in enumerate(code.split("\n"), start=1):
-        if not line.lstrip().startswith("recovery_"):  # Pgpool-II looks for these in the data directory
+        # Pgpool-II looks for recovery_* commands in the data directory.
+        if not line.lstrip().startswith("recovery_"):
             for groups in _SETTING.findall(line):
                 yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
 

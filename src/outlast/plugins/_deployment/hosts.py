@@ -1,4 +1,4 @@
-"""A stack: the hosts of a cluster, each with its addresses and with files at their real paths."""
+"""The model of a stack, which is the set of a cluster's hosts, each with its addresses and its files."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ from outlast.text_encoding import detect_encoding
 CLIENT: Final = "client"
 """The name, in the ``hosts`` file, of the host that runs the workload."""
 FIRST_BOOT: Final = "/etc/first-boot.sh"
-"""What an administrator did once by hand. It runs as postgres, on one host after another."""
+"""The script with the steps that an administrator did once by hand. It runs as postgres, on each host in turn."""
 DATA_FILES: Final = "/etc/outlast/data-files"
-"""Holds the user's files of Patroni's data directory until Patroni has created it."""
+"""Holds the user's files for Patroni's data directory until Patroni has created that directory."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
-"""Beside the ``hosts`` file: the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
+"""The file next to ``hosts`` with the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
 VERSIONS_FILE: Final = "versions.txt"
-"""Beside the ``hosts`` file: the version of each program on each host."""
+"""The file next to ``hosts`` that lists the version of each program on each host."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 
 
 class PlacementLimitError(ConfigError):
-    """Outlast cannot put some files on hosts, although they may be right."""
+    """Outlast cannot assign some files to hosts because of its own limits. The files may be correct."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class HostFile:
     """A file of a host.
 
     Attributes:
-        origin: Its path on this machine, or "" if the lab supplied it.
+        origin: The file's path on this machine, or "" if the lab supplied it.
         is_read: False if no service reads it.
         original: The user's content, if the lab has adapted this copy to its host.
     """
@@ -59,12 +59,12 @@ class HostFile:
 
     @property
     def as_written(self) -> Source:
-        """The user's file, with Unix line ends. This is what parsers take."""
+        """The user's original file as text with Unix line endings, which is the input for the parsers."""
         return Source(self.origin, _decoded(self.written_content))
 
     @property
     def text(self) -> str:
-        """Its content as text. UTF-16, and lines that end only in carriage returns, are converted."""
+        """The file's content as text. UTF-16, and lines that end only in carriage returns, are converted."""
         if b"\n" not in self.content or detect_encoding(self.content) != "utf-8-sig":
             return _decoded(self.content)
         return self.content.decode("utf-8-sig", errors="replace")
@@ -74,18 +74,19 @@ class HostFile:
 def _decoded(content: bytes) -> str:
     try:
         return decode(content, file="")
-    except ConfigError:  # its program may accept a value in a legacy code page
+    # Decode leniently, because the file's program may accept a value in a legacy code page.
+    except ConfigError:
         return re.sub(r"\r\r?\n|\r", "\n", content.decode(detect_encoding(content), errors="replace"))
 
 
 @dataclass(slots=True)
 class StackHost:
-    """A host.
+    """A host of a stack.
 
     Attributes:
-        addresses: The first is its main one, and all are on ``device``.
-        files: By absolute path.
-        versions: Those that the user's host runs, by program.
+        addresses: The host's addresses on ``device``. The first is the main address.
+        files: The host's files, by absolute path.
+        versions: The version of each program on the user's real host, by program.
     """
 
     name: str
@@ -96,7 +97,7 @@ class StackHost:
 
     @property
     def address(self) -> str:
-        """Its main address."""
+        """The host's main address."""
         return str(self.addresses[0].ip)
 
     def text(self, path: str) -> str:
@@ -104,7 +105,7 @@ class StackHost:
         return self.files[path].text if path in self.files else ""
 
     def source(self, path: str) -> Source:
-        """Return a file under the name by which the user knows it."""
+        """Return the file at ``path`` as a ``Source`` that is named by the user's own path to the file."""
         origin = self.files[path].origin if path in self.files else ""
         return Source(origin or f"{self.name}:{path}", self.text(path))
 
@@ -117,7 +118,7 @@ class StackHost:
         return sorted(path for path in self.files if fnmatchcase(path, pattern))
 
     def kernel_settings(self) -> dict[str, FileSetting]:
-        """Return its sysctl settings. systemd applies the files in the order of their names, /etc/sysctl.conf last."""
+        """Return the host's sysctl settings. systemd applies the files sorted by name, with /etc/sysctl.conf last."""
         paths = sorted(
             self.matching("*/sysctl*.conf"), key=lambda path: (path == "/etc/sysctl.conf", basename(path))
         )
@@ -130,22 +131,24 @@ class StackHost:
 
 @dataclass(slots=True)
 class Stack:
-    """A cluster's hosts.
+    """A cluster's hosts and their files.
 
     Attributes:
         origin: The directory or first file, for messages.
-        hosts: The first that runs PostgreSQL starts as the primary.
-        names: The address of every name that resolves in the lab, besides the hosts' own.
-        stated_names: The addresses in a loose ``hosts`` file. Only a review fills them in.
-        is_by_host: Whether the user gave a directory for each host, so that nothing was placed by inference.
-        client: The address of the workload's host; None for a free one beside the first host.
+        hosts: The hosts. The first host that runs PostgreSQL starts as the primary.
+        names: The address of every name that resolves in the lab, other than the hosts' own names.
+        stated_names: The addresses from a ``hosts`` file among loose files, by name. Only a review sets them.
+        is_by_host: Whether the user gave a directory for each host, so that no file's host had to be
+            inferred.
+        client: The address of the workload's host, or None to use a free address in the first host's network.
         live_settings: See ``LIVE_SETTINGS``.
         versions_file: See ``VERSIONS_FILE``.
-        observed: What ``collect`` saw on the running hosts.
-        differences: What was supplied, and what the lab cannot run.
-        gaps: Those differences that may make the cluster fail in the lab alone.
-        unreadable: Why each of the cluster's files that cannot be read cannot be, by its path.
-        unused: Why each of its programs' files that no host has is left out, by its path.
+        observed: The facts that ``outlast collect`` observed on the running hosts.
+        differences: How the lab differs from the user's files: what Outlast added, and what the lab cannot
+            run.
+        gaps: The differences that may make the cluster fail in the lab although it works in production.
+        unreadable: The reason why each unreadable file could not be read, by path.
+        unused: The reason why each configuration file that is on no host was left out, by path.
     """
 
     origin: str
@@ -169,7 +172,7 @@ class Stack:
     def differ(
         self, file: str, yours: str, lab: str, *, line: int | None = None, decisive: bool = True
     ) -> None:
-        """Record a difference once."""
+        """Record a difference between the user's files and the lab, unless it is already recorded."""
         difference = LabDifference(file=file, line=line, yours=yours, lab=lab, decisive=decisive)
         if difference not in self.differences:
             self.differences.append(difference)

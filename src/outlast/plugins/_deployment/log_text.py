@@ -34,7 +34,8 @@ JSON or in a dict, and a bearer token.
 def clean(text: str, secrets: Iterable[str] = ()) -> str:
     """Return the text as one line of limited length, redacting the given secrets and anything that looks like one."""
     for secret in sorted(filter(None, secrets), key=len, reverse=True):
-        if len(secret) < _SHORT_SECRET_CHARS:  # it may be part of an ordinary word
+        # A short secret may be part of an ordinary word, so only whole words are redacted.
+        if len(secret) < _SHORT_SECRET_CHARS:
             text = re.sub(rf"(?<![^\W_]){re.escape(secret)}(?![^\W_])", HIDDEN, text)
         else:
             text = text.replace(secret, HIDDEN)
@@ -51,7 +52,7 @@ def message_of(line: str) -> str:
     try:
         entry = json.loads(line)
         if record := entry.get("record"):
-            if "pid" in record:  # PgBouncer
+            if "pid" in record:  # Only PgBouncer's records have this key.
                 return f"[{record['pid']}] {record['level']} {record['msg']}"
             return f"[{record['process_id']}] {record['error_severity']}:  {record['message']}"
         level = entry.get("level") or entry["levelname"]

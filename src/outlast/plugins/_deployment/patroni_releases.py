@@ -18,11 +18,11 @@ _ON: Final = "on|true|yes|1"
 
 @dataclass(frozen=True, slots=True)
 class VersionedSetting:
-    """A setting that came with one release, or was removed in one.
+    """A Patroni setting that was added or removed in a particular release.
 
     Attributes:
-        key: Its dotted path in the dynamic settings or in patroni.yml.
-        effect: What happens in a release that ignores it.
+        key: The setting's dotted path in the dynamic settings or in patroni.yml.
+        effect: What happens in a release that ignores the setting.
         value: A pattern for the values, in lower case, that have an effect.
         is_vital: Whether ignoring it can lose commits, promote the wrong node or cause an outage.
         older_key, older_value: The equivalent in older releases, if there is one.
@@ -38,13 +38,13 @@ class VersionedSetting:
     older_value: bool | None = None
 
     def is_known_to(self, version: str) -> bool:
-        """Return whether a release knows it."""
+        """Return whether a release of Patroni supports this setting."""
         return not is_older(version, self.since) and (
             not self.removed_in or is_older(version, self.removed_in)
         )
 
     def is_set_by(self, value: object) -> bool:
-        """Return whether a value of its key uses it."""
+        """Return whether ``value`` is one of the values with which this setting has an effect."""
         return value is not None and bool(re.fullmatch(self.value, str(value).lower(), re.DOTALL))
 
 
@@ -130,7 +130,7 @@ class IgnoredSetting:
 def ignored_settings(
     settings: FileSettings, table: Sequence[VersionedSetting], version: str
 ) -> list[IgnoredSetting]:
-    """Return the settings of a table that are in use, and that a release ignores. version: "" for the newest."""
+    """Return the settings in ``table`` that are in use, but that a release ignores. For version "", return none."""
     return [
         IgnoredSetting(settings[setting.key], setting, version)
         for setting in table
@@ -139,7 +139,7 @@ def ignored_settings(
 
 
 def without_ignored(settings: FileSettings, ignored: Sequence[IgnoredSetting]) -> FileSettings:
-    """Return the settings that remain."""
+    """Return ``settings`` without the ignored settings and their sub-keys."""
     starts = tuple(f"{unknown.setting.key}." for unknown in ignored)
     entries = {key: setting for key, setting in settings.entries.items() if not f"{key}.".startswith(starts)}
     return replace(settings, entries=entries)

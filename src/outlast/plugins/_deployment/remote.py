@@ -23,7 +23,7 @@ from outlast.timeout_scaling import scaled
 TIMEOUT_S: Final = 90.0
 LOGIN_TIMEOUT_S: Final = 10.0
 Records = defaultdict[str, dict[str, str]]
-"""Texts by kind and name. A script starts one with ``record KIND NAME``."""
+"""A script's output, by record kind and name. A script starts each record with ``record KIND NAME``."""
 
 _PRELUDE: Final = r"""
 export LC_ALL=C PYTHONDONTWRITEBYTECODE=1 PATH="$PATH:/usr/local/bin:/usr/sbin:/sbin"
@@ -42,7 +42,7 @@ async def ask(
     Args:
         runner: The command that starts the shell, such as one that changes the user.
     """
-    mark = secrets.token_hex(16)  # unpredictable, so that a file's content cannot pass for a record
+    mark = secrets.token_hex(16)  # The marker is random, so that a file's content cannot forge a record.
     text = f"mark={mark}\nset -- {shlex.join(arguments)}\n{_PRELUDE}{{\n{script}\n}} </dev/null 2>/dev/null\n"
     try:
         out = await output_of(
@@ -68,7 +68,7 @@ async def ask(
 
 @asynccontextmanager
 async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator[list[MachineAccess]]:
-    """Yield accesses whose scripts share one SSH login for each host, because a login costs more than a script."""
+    """Yield accesses that reuse one SSH connection per host, because logging in takes longer than a script."""
     async with AsyncExitStack() as stack:
         directory = Path(stack.enter_context(TemporaryDirectory(prefix="outlast-ssh-")))
         yield await asyncio.gather(
@@ -77,14 +77,17 @@ async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator
 
 
 async def _shared(access: MachineAccess, socket: Path, stack: AsyncExitStack) -> MachineAccess:
-    """Return the access unchanged if the login fails. Its first script then reports why."""
+    """Open an SSH master connection, and return an access that uses it.
+
+    If the login fails, the access is returned unchanged, and the first script then reports the error.
+    """
     if not isinstance(access.via, str) or access.via.startswith(DOCKER):
         return access
     options = ["-S", str(socket), *access.ssh_options]
     master = replace(access, sudo=False, ssh_options=["-M", "-oControlPersist=no", *options])
     pipe = asyncio.subprocess.PIPE
     with suppress(OSError, TimeoutError, ValueError):
-        # cat ends the login when this process closes its input, even by dying.
+        # cat keeps the connection open until this process closes the pipe, which also happens if it crashes.
         process = await asyncio.create_subprocess_exec(
             *master.command(["sh", "-c", "echo; exec cat"]),
             stdin=pipe,

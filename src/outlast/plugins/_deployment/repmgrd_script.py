@@ -1,4 +1,4 @@
-"""Does what Debian's /etc/init.d/repmgrd does with /etc/default/repmgrd, as a unit."""
+"""Emulates Debian's /etc/init.d/repmgrd, which reads /etc/default/repmgrd, as a systemd unit."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def variables_in(text: str) -> dict[str, str]:
 
 
 def is_enabled(variables: Mapping[str, str]) -> bool:
-    """Return whether such variables switch repmgrd on."""
+    """Return whether the variables from ``variables_in`` enable repmgrd."""
     return variables.get("ENABLED", "").lower().startswith("y")
 
 
@@ -33,7 +33,10 @@ def skip_reason(host: StackHost) -> str:
 
 
 def directives(host: StackHost, usual_config: str) -> list[str]:
-    """Return the lines of the unit. If the script would not start repmgrd, a condition that never holds is one."""
+    """Return the lines of the unit.
+
+    If the script would not start repmgrd, they include a condition that always fails.
+    """
     variables = variables_in(host.text(DEFAULTS))
     program, config = variables.get("BIN", "/usr/bin/repmgrd"), variables.get("CONF") or usual_config
     options = re.sub(r"(?<!\S)(-d|--(no-)?daemonize\S*)(?!\S)", "", variables.get("OPTS", ""))

@@ -52,7 +52,11 @@ DEFAULT_UNITS: Final = {
     "keepalived": f"ExecStart=/usr/sbin/keepalived --dont-fork -f CONFIG; {_RELOAD}",
     "vip-manager": "Restart=on-failure; ExecStart=/usr/bin/vip-manager --config=CONFIG",
 }
-"""For a host that has no unit of its own. They restart as Debian's do. CONFIG stands for the program's file."""
+"""The directives of the unit that Outlast supplies for each program if the host has no unit for it.
+
+The restart behaviour matches Debian's packages. CONFIG stands for the path of the program's configuration
+file.
+"""
 _CONFIGS: Final = {
     "patroni": ("/etc/patroni/config.yml", "/etc/patroni/patroni.y*ml", "/etc/patroni*.y*ml"),
     "repmgrd": ("/etc/repmgr.conf", "*/repmgr.conf"),
@@ -77,14 +81,18 @@ _CHECK_DATA_DIRECTORY: Final = """\
 #!/bin/sh
 test -f "$1/PG_VERSION" -a -d "$1/base" || { echo "error: $1 is missing or empty"; exit 1; }
 """
-"""What the script in PGDG's packages does."""
+"""A stand-in for the ``*-check-db-dir`` script in PGDG's packages, which checks the data directory."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostService:
-    """An enabled service. program: such as ``patroni``, or "" for an unknown one. config: its main file, or "".
+    """An enabled systemd service on a host.
 
-    more_configs: the other files, if Patroni reads a directory or HAProxy loads several.
+    Attributes:
+        program: The program that the service runs, such as ``patroni``, or "" if that is not known.
+        config: The path of the main configuration file, or "".
+        more_configs: The other configuration files, if Patroni reads a directory or HAProxy loads several
+            files.
     """
 
     host: StackHost
@@ -96,27 +104,30 @@ class HostService:
 
     @property
     def config_argument(self) -> str:
-        """The file or directory that Patroni and patronictl take."""
+        """The configuration file or directory to pass to Patroni and patronictl."""
         return self.config.rpartition("/")[0] if self.more_configs else self.config
 
     @property
     def has_own_unit(self) -> bool:
-        """Whether its command comes from a file of the user's."""
+        """Whether the service's ``ExecStart`` comes from one of the user's files, rather than from a default unit."""
         return any(
             self.host.files[directive.path].origin for directive in self.unit.directives.get("ExecStart", ())
         )
 
     def config_sources(self) -> list[Source]:
-        """Return its configuration files, with any changes that the lab made to its copy."""
+        """Return the service's configuration files, including any changes that the lab made to them."""
         files = (self.host.files[path] for path in (self.config, *self.more_configs) if path)
         return [replace(file, original=None).as_written for file in files]
 
     def yaml(self) -> Mapping[str, Any]:
-        """Return its configuration files as one YAML document, without variables. Raises ConfigError."""
+        """Return the configuration files merged into one YAML document. Raises ConfigError.
+
+        Overrides from environment variables are not applied.
+        """
         return merge_documents(read_yaml(source, self.program).data for source in self.config_sources())
 
     def settings(self) -> dict[str, str]:
-        """Return its ``name = value`` lines, with those of included files."""
+        """Return the ``name = value`` settings of the configuration file and of the files that it includes."""
         return conf_values(self.config, self.host.files, self.host.text, self.program)
 
 
@@ -146,7 +157,8 @@ def supply_units(host: StackHost) -> None:
     started = re.findall(r"(?m)^[^#\n]*\bsystemctl +(?:re)?start +([\w@-]+)", host.text(FIRST_BOOT))
     manual = [name for name, mode in modes.items() if mode == "manual"]
     services = services_of(host) if started or manual else []
-    # Of a collected host, it is known which clusters run.
+    # Assume that Debian's "manual" clusters were started by hand, unless Patroni starts them or `outlast
+    # collect` recorded which services run on the host.
     if COLLECTED_PRESET not in host.files and all(service.program != "patroni" for service in services):
         started += manual
     at_boot = {service.unit.name for service in services}
@@ -175,7 +187,7 @@ def _unit_text(directives: list[str]) -> str:
 
 
 def _start_modes(host: StackHost) -> dict[str, str]:
-    """Return the unit of each of Debian's clusters, with the word in its start.conf."""
+    """Return the start mode from start.conf for each of Debian's PostgreSQL clusters, by unit name."""
     modes = {}
     for path in map(PurePosixPath, host.matching("/etc/postgresql/*/*/postgresql.conf")):
         mode = start_mode(host.text(str(path.with_name("start.conf"))))
@@ -184,12 +196,12 @@ def _start_modes(host: StackHost) -> dict[str, str]:
 
 
 def start_mode(text: str) -> str:
-    """Return the word in Debian's start.conf, or its default."""
+    """Return the start mode in Debian's start.conf, or the default, ``auto``."""
     return "".join(re.sub("#.*", "", text).split()) or "auto"
 
 
 def start_by_hand(host: StackHost, *units: str) -> None:
-    """Have some services run in a new lab, but not after a reboot."""
+    """Mark some services as started by hand: they run in a new lab, but not after a reboot."""
     list_units(host, BY_HAND, *units)
 
 
@@ -211,7 +223,7 @@ def services_of(host: StackHost) -> list[HostService]:
 
 
 def services_at_boot(host: StackHost) -> list[HostService]:
-    """Return those services, and the stopped ones that a reboot starts."""
+    """Return the services of ``services_of``, plus the enabled services that are stopped until a reboot."""
     return [service for service in configured_services(host) if not skip_reason(service)]
 
 
@@ -220,7 +232,8 @@ def skip_reason(service: HostService) -> str:
     host, unit = service.host, service.unit
     if unit.get("Description") == repmgrd_script.DESCRIPTION:
         return repmgrd_script.skip_reason(host)
-    # Any other path may appear once the lab runs.
+    # Only conditions on configuration files are evaluated, because any other path may appear once the lab
+    # runs.
     for path in unit.all("ConditionPathExists", "ConditionFileNotEmpty"):
         is_configuration = path in (*service.argv[1:], *_CONFIGS.get(service.program, ()))
         if is_configuration and path.startswith("/etc/") and not host.matching(f"{path}*"):
@@ -229,9 +242,9 @@ def skip_reason(service: HostService) -> str:
 
 
 def configured_services(host: StackHost, without: Collection[str] = ()) -> list[HostService]:
-    """Return the enabled services that have a unit, and those that they want."""
+    """Return the enabled services that have a unit, and the services that their ``Wants`` and ``Requires`` name."""
     services, names = list[HostService](), enabled_units(host.files, host.text)
-    for stated in names:  # grows while it is walked
+    for stated in names:  # The list grows during the loop.
         name = real_name(stated, host.files, host.text)
         if name in without or any(service.unit.name == name for service in services):
             continue

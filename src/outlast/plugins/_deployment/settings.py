@@ -15,6 +15,9 @@ def dig(document: object, *path: str) -> Any:
 
 
 def auth_function_name(auth_query: str) -> tuple[str, str] | None:
-    """Return the schema, or "", and the name of the function that PgBouncer's ``auth_query`` selects from."""
+    """Return the schema and the name of the function that PgBouncer's ``auth_query`` selects from, or None.
+
+    The schema is "" if the query does not name one.
+    """
     found = re.search(r'(?i)\bfrom\s+(?!pg_catalog\.)(?:"?(\w+)"?\.)?"?(\w+)"?\s*\(', auth_query)
     return ((found[1] or "").lower(), found[2].lower()) if found else None
