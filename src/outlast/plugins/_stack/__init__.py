@@ -1,4 +1,8 @@
-"""Runs the user's own files, unchanged, on sealed hosts that have the same names, addresses and paths."""
+"""Runs the user's own configuration files, unchanged, in a lab.
+
+A *stack* is a set of hosts with the user's files on them. Each runs as a *sealed host*: a sandbox in Linux namespaces
+that has the host name, addresses and paths of the production host.
+"""
 
 from outlast.registry import Plugin
 

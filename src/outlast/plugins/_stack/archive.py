@@ -1,4 +1,4 @@
-"""Finds where a stack archives its WAL. The hosts share that directory, as they would over NFS."""
+"""Finds the directories in which a stack archives its WAL. The lab's hosts share them, as they would over NFS."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _directories(text: str) -> Iterator[str]:
 
 
 def note_shared_directories(stack: Stack) -> None:
-    """Record that the lab assumes a shared archive."""
+    """Add a lab difference for each WAL archive directory, because the lab assumes that the hosts share it."""
     for path in shared_directories(stack):
         lab = "the lab's hosts share that directory; check that yours do"
         stack.differ(stack.origin, f"WAL is archived in {path}", lab, decisive=False)
@@ -69,10 +69,11 @@ def stanza_command(stack: Stack, host: StackHost) -> list[str]:
     """Return the command that creates pgBackRest's stanza, or [] if there is none to create."""
     observed = stack.observed.host(host.name) if stack.observed else None
     if observed and observed.server and observed.server.archiver.is_failing:
-        return []  # a missing stanza may be the cause
+        # The user's archiver is failing, maybe for lack of a stanza. Creating the stanza would hide that.
+        return []
     if not (pushes := _PUSH.findall(_text(stack, host))):
         return []
-    program, arguments = pushes[-1]  # the live settings come last
+    program, arguments = pushes[-1]  # the live settings come last in the text, and override the files
     options = dict(_OPTION.findall(arguments))
     sections = re.findall(
         r"(?m)^\[(?!global\])([\w-]+)\]", "\n".join(map(host.text, host.matching("*pgbackrest*.conf")))

@@ -19,15 +19,24 @@ SELECT CASE WHEN last_archived_time > coalesce(last_failed_time, '-infinity') TH
             WHEN failed_count >= 3 THEN '{FAILING}' ELSE '' END
 FROM pg_stat_archiver
 """
-"""The archiver tries three times before it waits for a minute."""
+"""A query that returns `WORKING`, `FAILING` or "" for a server's archiver.
+
+Three failures count as failing, because the archiver tries three times before it waits for a minute.
+"""
 _FAILED: Final = re.compile(r"archive command (failed|was terminated).*")
 _OF_POSTGRESQL: Final = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|DETAIL|HINT|STATEMENT|CONTEXT):  | INFO: ")
 _LINES_BEFORE: Final = 12
 
 
 def failure_of(node: str, logs: Mapping[str, Path], secrets: Iterable[str]) -> LabDifference:
-    """Return the difference for a node whose archiver fails. logs: by their names."""
-    # Without a logging collector, what the command prints goes to Patroni's log.
+    """Return the lab difference that reports a node's failing archiver, with the error from its logs.
+
+    Args:
+        node: The name of the node.
+        logs: The node's log files, by log name.
+        secrets: The passwords to redact from the error.
+    """
+    # Read Patroni's log too: without a logging collector, the archive command's output goes there.
     paths = [path for name, path in logs.items() if name in ("postgresql", "patroni")]
     lines = sorted(
         (line for path in paths for line in end_of(path).decode(errors="replace").splitlines()),

@@ -18,7 +18,7 @@ from outlast.plugins.postgres.importers._other_files import format_of as format_
 if TYPE_CHECKING:
     from outlast.plugins.attached.spec import AttachedSpec
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH110
 
 
@@ -30,14 +30,14 @@ def _document(argument: str) -> Document | None:
 
 
 def attached_by(argument: str) -> AttachedSpec | None:
-    """Return the cluster that an argument names, if it is an attached lab or the file of one. Raises ConfigError."""
+    """Return the attached cluster that an argument names, by lab name or by file, or None. Raises ConfigError."""
     is_lab = argument in lookup.labs() and lookup.is_attached(argument)
     nodes = None if is_lab or (document := _document(argument)) is None else document.data.get("nodes")
     if not is_lab and not (
         isinstance(nodes, list) and any(isinstance(n, dict) and "host" in n for n in nodes)
     ):
         return None
-    # Here, because they load psycopg.
+    # Imported here, because these modules load psycopg.
     from outlast.plugins.attached.attachment import read_file
     from outlast.plugins.attached.spec import attached
 
@@ -45,7 +45,7 @@ def attached_by(argument: str) -> AttachedSpec | None:
 
 
 def is_described(argument: str) -> bool:
-    """Return whether an argument is meant as a preset or a cluster file. Refuses a drill."""
+    """Return whether an argument is meant as a preset or a cluster file. Raises ConfigError for a drill file."""
     if argument in PRESETS or not os.path.exists(argument):
         return True
     document = _document(argument)
@@ -67,12 +67,12 @@ def is_described(argument: str) -> bool:
 
 
 def is_cluster_file(argument: str) -> bool:
-    """Return whether an argument is an existing cluster file. Refuses a drill."""
+    """Return whether an argument is an existing cluster file. Raises ConfigError for a drill file."""
     return os.path.isfile(argument) and is_described(argument)  # noqa: PTH113
 
 
 def document_with_files(argument: str) -> Document | None:
-    """Return a cluster file's content, if it lists the programs' own files."""
+    """Return the parsed cluster file that an argument names, if the file has the key ``files``; otherwise None."""
     document = _document(argument) if os.path.isfile(argument) else None  # noqa: PTH113
     return document if document and "files" in document.data and is_described(argument) else None
 
@@ -93,6 +93,6 @@ def listed_files(document: Document) -> tuple[list[str], str | None]:
 
 
 def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the files, with those in each directory in its place, and a warning that lists them."""
+    """Return the files that the arguments name, with directories expanded, and the warnings from that search."""
     found = find_files(arguments)
     return found.read, found.warnings

@@ -1,4 +1,7 @@
-"""Reads the arguments of ``outlast assess``. The programs' own files run as written, and all else is translated."""
+"""Reads the arguments of ``outlast assess``.
+
+Configuration files such as patroni.yml run as written where possible. Other input is translated into a generated lab.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,10 @@ async def read_assessed(
     translate: bool = False,
     ignore: Sequence[str] = (),
 ) -> AssessedCluster:
-    """Return the cluster to assess. ignore: the review's rules that are off. Raises as ``read_subject`` does."""
+    """Return the cluster to assess.
+
+    `ignore` names the review rules to turn off. Raises the same errors as ``read_subject``.
+    """
     reason, found = "", own_files(sources)
     chosen = chosen_cluster(found, options.cluster, translate=translate) if found else None
     if found and chosen:
@@ -64,7 +70,7 @@ async def read_assessed(
         cluster=options.cluster,
         format_=format_,
     )
-    if subject.spec.system == SYSTEM:  # a cluster file that lists the files
+    if subject.spec.system == SYSTEM:  # the argument was a cluster file with the key `files`
         return _as_written(subject.spec, sources, ignore)
     warnings = [f"your files are translated instead of run as written: {reason}"] if reason else []
     spec = _with_restart_policy(subject.spec, chosen) if chosen else subject.spec
@@ -72,7 +78,10 @@ async def read_assessed(
 
 
 def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> ClusterSpec:
-    """A translation has no units, so note if the user's leave a killed Patroni down. Otherwise a restart is assumed."""
+    """Return the translated cluster, with a lab difference if the user's units leave a killed Patroni down.
+
+    A translated cluster has no systemd units. Without this difference, Outlast assumes that Patroni is restarted.
+    """
     try:
         stays_down = slow_to_restart(cluster.read(for_review=True), "patroni")
     except ConfigError:  # the files cannot be placed on hosts
@@ -93,12 +102,12 @@ def assumptions(spec: ClusterSpec) -> list[str]:
 
 
 def _is_outlasts_own(source: str) -> bool:
-    """Return whether a source is a preset or a cluster file. An attached cluster is always translated."""
+    """Return whether a source is a preset or a cluster file, and does not describe an attached cluster."""
     return not attached_by(source) and (source in PRESETS or is_cluster_file(source))
 
 
 def _files_to_translate(cluster: UserCluster) -> list[str]:
-    """Return a cluster's files without those of the other clusters. A Compose file names its own."""
+    """Return the paths of one cluster's files. For a Compose project, the Compose file stands for its files."""
     live = [file.path for file in cluster.named_live_settings]
     if cluster.loose is None:
         return [cluster.origin, *live]
@@ -110,7 +119,7 @@ def _files_to_translate(cluster: UserCluster) -> list[str]:
 def _translation_reason(
     found: UserClusters, chosen: UserCluster, options: ImportOptions, format_: str | None
 ) -> str:
-    """Return why only a translation can do what the user asks, or ""."""
+    """Return why the files must be translated to do what the user asks, or "" if they can run as written."""
     stated = {
         "--system": options.system,
         "--nodes": options.nodes,

@@ -1,4 +1,4 @@
-"""Decides whether the workload logs in through PgBouncer's ``auth_query``, or needs an entry in a file of passwords."""
+"""Decides whether the workload logs in through PgBouncer's ``auth_query``, or needs a password file entry."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ _FROM_CATALOG: Final = re.compile(r"(?i)\bfrom\s+(pg_catalog\.)?pg_(shadow|authi
 
 
 def require_auth_function(stack: Stack) -> None:
-    """Raise ConfigError unless ``collect`` saw the function, a script creates it, or the workload does without."""
+    """Raise ConfigError if the workload needs an ``auth_query`` function that the lab cannot create.
+
+    The lab can create the function if ``outlast collect`` copied it, or if one of the user's scripts defines it. The
+    workload does not need the function if its user is in a pooler's password file.
+    """
     if _is_observed(stack):
         return
     for pooler in running(stack, "pgbouncer"):
@@ -38,9 +42,10 @@ def require_auth_function(stack: Stack) -> None:
 
 
 def auth_users(stack: Stack, database: str) -> dict[str, str]:
-    """Return the roles that look up passwords for the lab's database, each with its first plain password.
+    """Return the plain-text password of each PgBouncer ``auth_user`` of the lab's database, by role name.
 
-    A role is left out if no file has that password, or if its query needs more than the lab has.
+    A role is left out if the pooler's password file lacks its plain-text password, or if its ``auth_query`` cannot run
+    in the lab.
     """
     users: dict[str, str] = {}
     for pooler in map(pgbouncer_of, running(stack, "pgbouncer")):
@@ -52,7 +57,7 @@ def auth_users(stack: Stack, database: str) -> dict[str, str]:
 
 
 def files_lacking_workload(spec: ClusterSpec, stack: Stack) -> Iterator[tuple[HostService, str]]:
-    """Yield each pooler with its file of passwords, if the workload cannot log in without a new entry there."""
+    """Yield each pooler and its password file, if the workload's user must be added to that file to log in."""
     if spec.user in pooler_passwords(stack):
         return
     users = auth_users(stack, spec.database)
@@ -62,7 +67,11 @@ def files_lacking_workload(spec: ClusterSpec, stack: Stack) -> Iterator[tuple[Ho
 
 
 def _relies_on(pooler: PgbouncerConfig, lookup_users: Collection[str], user: str) -> bool:
-    """Return whether a user's login needs auth_query. If only this host cannot run it, an entry would hide that."""
+    """Return whether a user's login through this pooler depends on ``auth_query``.
+
+    This can be true even if the query works only on other hosts. Adding the user to this pooler's password file would
+    hide that mistake.
+    """
     if not lookup_users or pooler.auth_file is None or user in pooler.listed_users:
         return False
     return pooler.has_auth_user or set(pooler.listed_users).issubset(lookup_users)
@@ -88,7 +97,8 @@ def _auth_user(pooler: PgbouncerConfig, database: str) -> str:
 
 def _can_query(stack: Stack, pooler: PgbouncerConfig, database: str) -> bool:
     if pooler.value("auth_type") not in ("", "md5", "scram-sha-256", "hba"):
-        return False  # only a client's own SCRAM exchange lets PgBouncer use the secret that it looks up
+        # PgBouncer can use a looked-up SCRAM secret only after the client itself has logged in with SCRAM.
+        return False
     places = [line.options.get("auth_dbname", "") for line in pooler.databases.values()]
     if not {pooler.value("auth_dbname"), *places} <= {"", "postgres", database}:
         return False

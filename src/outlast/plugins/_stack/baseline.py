@@ -1,4 +1,4 @@
-"""The state of a stack that has just started, by which a later drill can tell that its lab is as good as new."""
+"""Records the state of a freshly started stack, so that a later drill can check whether the lab is reusable."""
 
 from __future__ import annotations
 
@@ -21,11 +21,13 @@ _AWAITED: Final = ("Sync Standby", "Quorum Standby")
 
 @dataclass(frozen=True, slots=True)
 class StackBaseline:
-    """What the servers and the hosts were like.
+    """A snapshot of the servers and the hosts of a healthy stack.
 
     Attributes:
-        holders: The hosts that may hold a virtual address.
-        hosts: Each host's running programs, and the addresses of the holders.
+        servers: The state of the PostgreSQL servers.
+        holders: The hosts that may hold a virtual IP address.
+        hosts: A pair (host, program) for each running program, and a pair (host, address) for each IP address of a host
+            in `holders`.
     """
 
     servers: Baseline
@@ -49,13 +51,17 @@ async def stack_baseline(cluster: StackCluster) -> StackBaseline:
 
 
 async def confirm_failover(cluster: StackCluster, has_other_primary: bool) -> None:
-    """Raise ClusterError unless Patroni has recorded the new roles, and it does not matter who has them."""
+    """Check that the lab can be reused after a failover, and raise ClusterError if it cannot.
+
+    Patroni must have recorded the current synchronous standbys. If the primary has changed, all nodes must also be
+    configured alike.
+    """
     facts = cluster.facts
     if facts["manager"] != "patroni":
         raise ClusterError(f"Outlast cannot see what {facts['manager']} remembers of a failover")
     if has_other_primary and not are_nodes_alike(stack_of(cluster.spec), facts):
         raise ClusterError("the primary has changed, and the nodes differ")
-    # Patroni promotes only a standby that the DCS names, which may be one loop after PostgreSQL does.
+    # Patroni promotes only a standby that the DCS lists as synchronous. The DCS may lag one loop behind PostgreSQL.
     awaited = [node.name for node in (await cluster.view()).nodes if node.sync in ("sync", "quorum")]
     if not awaited:
         return

@@ -1,4 +1,4 @@
-"""Fills a directory of the cache, so that it is either complete or absent."""
+"""Downloads a program into a cache directory atomically: the directory is either complete or absent."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
 
 
 async def fetch_once(folder: Path, name: str, fetch: Callable[[Path], Awaitable[Path]]) -> bool:
-    """Create a directory unless it exists, and return whether it was created. Raises UnavailableError.
+    """Create `folder` unless it exists, and return whether it was created. Raises UnavailableError.
 
     Args:
-        name: The program, for messages.
-        fetch: Gets a path for its work that does not exist yet, and returns the finished directory at or below it.
+        folder: The cache directory to create.
+        name: The program's name, for error messages.
+        fetch: A callback that downloads the program. It receives a staging path that does not exist yet, and returns
+            the finished directory, which is at or below that path.
     """
     folder.parent.mkdir(exist_ok=True)
     busy = f"another process is still fetching {name}"

@@ -1,4 +1,4 @@
-"""What the user's files and running hosts say about which failures apply to them."""
+"""Derives, from the user's files and the facts collected from their hosts, which failures apply to a stack."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _WITH_LOOPBACK: Final = frozenset({"*", "0.0.0.0", "127.0.0.1", "localhost"})
 
 
 def circumstances_of(spec: ClusterSpec) -> Circumstances:
-    """Return the circumstances of files that run as written."""
+    """Return the facts that decide which failures to try, for a cluster whose files run as written."""
     stack = stack_of(spec)
     deployment = Deployment(stack)
     nodes = {node.name for node in spec.nodes}
@@ -41,7 +41,11 @@ def circumstances_of(spec: ClusterSpec) -> Circumstances:
 
 
 def _login_obstacle(spec: ClusterSpec, deployment: Deployment) -> str:
-    """The lab occupies a slot with a login from the server's own host that never answers the password request."""
+    """Return why the lab cannot use up the primary's connection slots, or "" if it can.
+
+    To occupy a slot, the lab starts a login from the primary's own host and never answers the password request. That
+    needs a pg_hba rule that asks for a password.
+    """
     login, primary = (spec.database, spec.user), spec.primary()
     for node in deployment.nodes:
         if deployment.addresses.hosts.get(node.host) != primary.name:

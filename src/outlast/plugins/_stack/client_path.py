@@ -35,9 +35,10 @@ class PathService:
     """A program that the clients' writes depend on.
 
     Attributes:
-        hosts: Those of its instances that can take each other's place.
-        target: The instance that is in use, as a drill names it.
-        address: The virtual address that it moves, or "".
+        program: The program's name, such as ``haproxy``.
+        hosts: The hosts that run interchangeable instances of the program.
+        target: The drill target that selects the instance in use.
+        address: The virtual IP address that the program moves between hosts, or "".
     """
 
     program: str
@@ -47,12 +48,12 @@ class PathService:
 
     @property
     def title(self) -> str:
-        """The program's name in a sentence."""
+        """The program's name as reports spell it, such as "HAProxy"."""
         return _TITLES.get(self.program, self.program)
 
     @property
     def is_lone_proxy(self) -> bool:
-        """Whether every write passes through one host."""
+        """Whether this is a proxy with a single instance, so that every write passes through one host."""
         return self.program in PROXIES and len(self.hosts) == 1
 
 
@@ -65,7 +66,11 @@ def entry_addresses(spec: ClusterSpec) -> list[tuple[str, int]]:
 
 
 def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
-    """Return the proxies from the outermost inwards, what moves their addresses, and the primary's DCS agent."""
+    """Return the services that writes depend on.
+
+    The proxies come first, from the outermost inwards. The programs that move their virtual IP addresses follow, and
+    then the DCS process on the primary's host.
+    """
     ends = entry_addresses(spec)
     entry = ends[0][0]
     services, addresses = list[PathService](), [entry]
@@ -90,7 +95,10 @@ def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
 
 
 def first_holders(spec: ClusterSpec, stack: Stack, address: str) -> list[str]:
-    """Return the hosts that may have an address in a new lab. Only keepalived and Pgpool-II choose a standby."""
+    """Return the hosts that may hold an IP address just after a lab has started.
+
+    Only keepalived and Pgpool-II may put a virtual address on a standby's host. Otherwise it is on the primary's host.
+    """
     if fixed := [host.name for host in stack.hosts if any(str(own.ip) == address for own in host.addresses)]:
         return fixed
     deployment = Deployment(stack)
@@ -117,7 +125,11 @@ def _may_have(stack: Stack, host: StackHost, address: str) -> bool:
 def _entry_listeners(
     stack: Stack, listeners: Sequence[Listener], ends: Sequence[tuple[str, int]]
 ) -> list[Listener]:
-    """The user may name a port of HAProxy other than the one that Outlast would choose."""
+    """Return the proxy listeners at the addresses and ports in `ends`, to which the clients connect.
+
+    If no port matches, the fallback is an HAProxy on the same host. `listeners` has only one write port for each
+    HAProxy, and the user may have chosen another.
+    """
     exact, others = list[Listener](), list[Listener]()
     for address, port in ends:
         for listener in listeners:
@@ -145,12 +157,15 @@ def _leads_to(stack: Stack, outer: Listener, inner: Listener) -> bool:
 
 
 def _used_instance(spec: ClusterSpec, hosts: Sequence[str]) -> str:
-    """Of a program that runs beside each server, the primary's is in use."""
+    """Return the drill target for a program's instance in use: "primary" if it runs there, or else its first host."""
     return "primary" if spec.primary().name in hosts else hosts[0]
 
 
 def _address_movers(spec: ClusterSpec, stack: Stack, addresses: Sequence[str]) -> Iterator[PathService]:
-    """addresses: those on the path, the entry point's first."""
+    """Yield keepalived and vip-manager, each only if it moves one of `addresses`.
+
+    `addresses` are the IP addresses between the clients and the primary. The entry point's address comes first.
+    """
     holders = virtual_addresses(stack)
     for program in _ADDRESS_MOVERS:
         names = [service.host.name for service in running(stack, program)]

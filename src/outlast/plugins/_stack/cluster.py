@@ -1,4 +1,4 @@
-"""A running stack. Outlast observes it, and changes it only where a drill asks for that."""
+"""Observes and controls a running stack. The stack is changed only where a drill asks for that."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ ORDER BY setrole = 0, setdatabase = 0 LIMIT 1
 
 
 class StackCluster(HostControl, FeaturedServers):
-    """The hosts of a stack, under any manager."""
+    """A running lab of sealed hosts that run the user's files, with any cluster manager."""
 
     waits = staticmethod(waits)
     _prepares_probes = True
@@ -96,7 +96,10 @@ class StackCluster(HostControl, FeaturedServers):
         self._recordings: Path | None = None
 
     async def _client_commit(self, connection: views.Connection) -> str:
-        """The user's scripts may have set it for the clients' role or database."""
+        """Return the ``synchronous_commit`` that is set for the clients' role or database, or "".
+
+        The user's scripts may have set it with ALTER ROLE or ALTER DATABASE.
+        """
         query = _ROLE_COMMIT.format(user=self.spec.user, database=self.spec.database).as_string(connection)
         rows = await views.fetch_within(connection, query, PROBE_S)
         return str(rows[0][0]) if rows else ""
@@ -104,7 +107,10 @@ class StackCluster(HostControl, FeaturedServers):
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
     ) -> views.Connection:
-        """Log in as the superuser in whichever way pg_hba admits, and assume the user's role. Raises psycopg.Error."""
+        """Connect to a node as the superuser, and switch to the role `user`. Raises psycopg.Error.
+
+        The Unix sockets and then TCP are tried until pg_hba.conf admits the login. The way that worked is cached.
+        """
         if not self.lab.hosts[node].is_on:
             raise psycopg.OperationalError("its host is powered off")
         superuser = self.facts["superuser"]
@@ -139,7 +145,8 @@ class StackCluster(HostControl, FeaturedServers):
                 continue
             self._ways[node] = host, port
             if self._recordings is not None:
-                with contextlib.suppress(psycopg.Error, OSError):  # the caller's own query reports it
+                # The caller's next query reports a broken connection.
+                with contextlib.suppress(psycopg.Error, OSError):
                     ((started,),) = await views.fetch_within(connection, f"SELECT {SERVER_START}", timeout_s)
                     note_servers(self._recordings, {started: node})
             return connection
@@ -147,7 +154,7 @@ class StackCluster(HostControl, FeaturedServers):
 
     def _ways_to(self, node: str) -> list[tuple[str, int]]:
         root, port = hosts.root_of(self.lab, node), self.facts["hosts"][node]["port"]
-        # A link would be resolved on this machine, where it may lead to the user's own server.
+        # Skip symlinks: they would be resolved outside the sandbox, and could lead to the user's real server.
         sockets = [
             path
             for name in ("run/postgresql", "tmp", "run/outlast")
@@ -157,7 +164,7 @@ class StackCluster(HostControl, FeaturedServers):
         return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
 
     def _local_path(self, node: str, path: Path) -> Path:
-        """Return where this process finds a path of a host. Links are followed inside that host."""
+        """Translate a path on a node into a path on this machine. Symlinks are resolved within the node's root."""
         root, inside = hosts.root_of(self.lab, node), Path("/")
         for part in path.parts[1:]:
             place = root / inside.relative_to("/") / part
@@ -165,7 +172,7 @@ class StackCluster(HostControl, FeaturedServers):
         return root / inside.relative_to("/")
 
     async def sighting(self, node: NodeSpec) -> ServerSighting:
-        """Return what a server shows, or why it does not."""
+        """Probe a server, and return its state or the error that prevented the probe."""
         unseen = ServerSighting(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
         try:
             seen = await self._probe(
@@ -177,7 +184,7 @@ class StackCluster(HostControl, FeaturedServers):
             return replace(unseen, error=one_line(error))
 
     async def view(self) -> ClusterView:
-        """Return the servers' own account, and whether the programs on the other hosts run."""
+        """Return the state that the servers report, and whether the programs on the other hosts are running."""
         names = [node.name for node in self.spec.nodes]
         view = as_view(describe((), await asyncio.gather(*map(self.sighting, self.spec.nodes)), None), names)
         nodes = [replace(node, published_port=self.lab.published[node.name].port) for node in view.nodes]
@@ -193,7 +200,7 @@ class StackCluster(HostControl, FeaturedServers):
         return replace(view, nodes=tuple(nodes), ready=not missing, missing=missing)
 
     async def primary(self) -> str | None:
-        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        """Return the node that accepts writes. If several do, return the node on the newest timeline."""
         return (await self.view()).primary
 
     async def started_at(self, node: str) -> str | None:
@@ -220,7 +227,7 @@ class StackCluster(HostControl, FeaturedServers):
         await wait_for(unchanged, 0 if done.code else 30, f"PostgreSQL on {node} to restart")
 
     async def patronictl(self, node: str, *arguments: str) -> Completed:
-        """Run it with the file and the variables of a node's Patroni."""
+        """Run ``patronictl`` on a node, with the configuration file and the environment of that node's Patroni."""
         facts = self.facts["hosts"][node]
         argv = ["patronictl", "-c", facts["config"], *arguments]
         return await self._run(node, "outlast-with-environment", facts["units"]["patroni"], *argv)
@@ -232,7 +239,7 @@ class StackCluster(HostControl, FeaturedServers):
             raise StalledError(f"the command on {node} did not finish within {COMMAND_S:g} s") from None
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return a log for each program."""
+        """Return the paths of a host's logs, by log name."""
         return {
             path.stem: path
             for path in sorted(self.lab.hosts[node].folder.glob("log/*.log"))
@@ -240,7 +247,7 @@ class StackCluster(HostControl, FeaturedServers):
         }
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the entry point. Names are resolved here, from the stack's own table."""
+        """Return the routes through the clients' entry point. Host names are resolved from the stack's own table."""
         entry = conninfo_to_dict(self.facts["entry"])
         usual = {
             "dbname": self.spec.database,
@@ -260,7 +267,10 @@ class StackCluster(HostControl, FeaturedServers):
         return probed_ports(self, self.routes()[0].dsn)
 
     async def _managed_slots(self) -> Collection[str]:
-        """Patroni restarts each standby to copy a slot. A new lab must not fail over before that."""
+        """Wait until Patroni has copied its logical slots to the standbys, and return the slots' names.
+
+        Patroni restarts each standby to copy a slot. A new lab must not fail over before the copies exist.
+        """
         copies = self.facts.get("slot_copies")
         if copies is None:
             return ()
@@ -276,13 +286,18 @@ class StackCluster(HostControl, FeaturedServers):
             return ""
 
         if await uncopied():
-            with contextlib.suppress(ClusterError):  # a failover then shows the loss
+            # After a timeout, go on: a failover then shows the slot as lost.
+            with contextlib.suppress(ClusterError):
                 await wait_for(uncopied, copies["wait_s"], "Patroni to copy its logical slots")
                 await wait_until_ready(self, copies["wait_s"])
         return copies["slots"]
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings with the nodes' names, which the user's servers do not know."""
+        """Return a worker's settings, adapted to this stack.
+
+        The worker gets the node name for each server address, because the user's servers do not know these names.
+        Prepared statements are turned off if there is a pooler.
+        """
         facts = self.facts["hosts"]
         names = {f"{node.address}/{facts[node.name]['port']}": node.name for node in self.spec.nodes}
         is_pooled = any(host["units"].keys() & {"pgbouncer", "pgpool"} for host in facts.values())
@@ -298,11 +313,15 @@ class StackCluster(HostControl, FeaturedServers):
         return faults.adapted(kind)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill: a lab needs no limits."""
+        """Return the drill unchanged, because a lab needs no safety limits."""
         return drill
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await a run, and note when each server started: behind a local pooler, only that tells them apart."""
+        """Await a run, and then record the lab differences that it revealed.
+
+        Each server's start time is recorded during the run. Behind a pooler on the same host, the start time is the
+        only way to tell which server a client reached.
+        """
         self._recordings = recordings
         try:
             await asyncio.gather(*(self.started_at(node.name) for node in self.spec.nodes))
@@ -313,14 +332,15 @@ class StackCluster(HostControl, FeaturedServers):
         await self.note_failing_archivers()
 
     async def note_failing_archivers(self) -> list[LabDifference]:
-        """Add a difference for each node whose archive_command keeps failing, and return those.
+        """Add a lab difference for each node whose archive_command keeps failing, and return these differences.
 
-        If another node archives, the lab is not to blame, and the check ``still_works`` reports the failure.
+        If any node archives successfully, nothing is added: the lab is not the cause, and the check ``still_works``
+        reports the failure.
         """
 
         async def state_of(node: str) -> str:
             if self.shares_of(node).was_cut:
-                return ""  # the fault made it fail
+                return ""  # a partition cut the host off from the archive, so failures are expected
             with contextlib.suppress(psycopg.Error, OSError):
                 return str((await self._query(node, archiver.STATE))[0][0])
             return ""
@@ -339,7 +359,7 @@ class StackCluster(HostControl, FeaturedServers):
         return failures
 
     def _note_unsupported(self) -> None:
-        """Add a difference for each host on which a script used something that the lab's stand-ins lack."""
+        """Add a lab difference for each host on which a script used a command or option that the lab lacks."""
         added = [
             LabDifference(
                 file=name,
@@ -362,7 +382,7 @@ class StackCluster(HostControl, FeaturedServers):
 
 
 class SwitchableStack(StackCluster):
-    """A stack under Patroni or repmgr, whose own commands move the primary."""
+    """A running stack under Patroni or repmgr, which have commands for a switchover and a failover."""
 
     async def switchover(self, target: str | None) -> str:
         """Run ``patronictl switchover`` or ``repmgr standby switchover``."""
@@ -395,7 +415,8 @@ class SwitchableStack(StackCluster):
             has_moved = await self.primary() not in (None, view.primary)
             return "" if has_moved else f"{self.facts['manager']} on {node}: {_summary(done)}"
 
-        # Both programs wait for the result. The user's own command failed, so that counts against the cluster.
+        # Both programs wait until the primary has moved. `accepted` makes a failure of the user's own command count
+        # against the cluster.
         with accepted():
             await wait_for(unmoved, 0 if done.code else 10, "a new primary")
         return str(await self.primary())

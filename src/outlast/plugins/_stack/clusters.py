@@ -1,4 +1,4 @@
-"""Finds the clusters in the user's files and directories, and puts each on its hosts."""
+"""Finds the clusters in the user's files and directories, and assigns each cluster's files to its hosts."""
 
 from __future__ import annotations
 
@@ -29,10 +29,12 @@ class UserCluster:
     """A cluster in the user's files.
 
     Attributes:
-        origin: Its directory of hosts, or else the path by which messages refer to it.
-        loose: Its files, or None if it is in a directory of hosts.
-        groups: The members of every cluster in its directory of hosts.
-        added: The files that the user named besides that directory.
+        origin: The cluster's directory of hosts, or else the path by which messages refer to the cluster.
+        members: The cluster's nodes.
+        name: The name that ``--cluster`` selects.
+        loose: The cluster's files if they are not arranged by host, or None for a directory of hosts.
+        groups: The members of every cluster in the same directory of hosts.
+        added: The files that the user passed in addition to the directory of hosts.
     """
 
     origin: str
@@ -44,21 +46,21 @@ class UserCluster:
 
     @property
     def scope(self) -> str:
-        """Its name in Patroni's DCS, or ""."""
+        """The cluster's name in Patroni's DCS, or ""."""
         return self.members[0].key.scope if self.members else ""
 
     @property
     def has_other_manager(self) -> bool:
-        """Whether its manager is known, and is not Patroni."""
+        """Whether the cluster's manager is known, and is not Patroni."""
         return bool(self.members) and self.members[0].file.kind != "patroni"
 
     @property
     def named_live_settings(self) -> list[FoundFile]:
-        """Its outputs of show-config that the user named as arguments."""
+        """The files with this cluster's ``patronictl show-config`` output that the user passed as arguments."""
         return list(filter(_is_named_live_settings, self.loose.files if self.loose else self.added))
 
     def read(self, *, for_review: bool = False) -> Stack:
-        """Return its hosts. A review does without the content of large files. Raises ConfigError."""
+        """Return the cluster's hosts and files. `for_review` truncates very large files. Raises ConfigError."""
         if self.loose is not None:
             return place_cluster(self.loose, self.origin, for_review=for_review)
         stack = read_directory(self.origin, for_review=for_review)
@@ -74,12 +76,12 @@ class UserCluster:
 
 @dataclass(frozen=True, slots=True)
 class UserClusters:
-    """What some arguments hold.
+    """The clusters and other files that were found in the command-line arguments.
 
     Attributes:
-        clusters: Those in the programs' own files, sorted by name.
-        strays: The files that are reviewed by themselves.
-        manifests: The operators' clusters, which only ``with_manifests`` looks for.
+        clusters: The clusters that are described by files such as patroni.yml, sorted by name.
+        strays: The files that belong to no cluster. Each is reviewed by itself.
+        manifests: The clusters in Kubernetes operator manifests. Empty until ``with_manifests`` is called.
     """
 
     arguments: Sequence[str]
@@ -89,24 +91,27 @@ class UserClusters:
     manifests: OperatorManifests = field(default_factory=OperatorManifests)
 
     def with_manifests(self) -> UserClusters:
-        """Return a copy that also has the operators' clusters. No lab runs those as written."""
+        """Return a copy that includes the clusters in Kubernetes operator manifests, which cannot run as written."""
         return replace(
             self, manifests=find_manifests(self.listing, [cluster.name for cluster in self.clusters])
         )
 
     def named(self, name: str) -> list[UserCluster]:
-        """Return the cluster that has a name, or else all that have it as their scope."""
+        """Return the clusters called `name`. If there are none, return those whose Patroni scope is `name`."""
         exact = [cluster for cluster in self.clusters if cluster.name == name]
         return exact or [cluster for cluster in self.clusters if cluster.scope == name]
 
     def operated(self, name: str | None) -> list[OperatedCluster]:
-        """Return the operators' clusters, or those that a name means unless it means one of the others."""
+        """Return the operator-managed clusters that `name` selects, or all of them if `name` is None.
+
+        The result is empty if `name` also selects one of `clusters`, which takes precedence.
+        """
         if name is None:
             return self.manifests.clusters
         return [] if self.named(name) else self.manifests.named(name)
 
     def require(self, name: str) -> list[UserCluster]:
-        """Return the same, but raise ConfigError if there is none."""
+        """Return the clusters that `named` returns. Raises ConfigError if there are none."""
         if clusters := self.named(name):
             self._check_manager(clusters)
             return clusters
@@ -125,7 +130,8 @@ class UserClusters:
             return
         live = list(filter(_is_named_live_settings, self.strays.files))
         for cluster in self.clusters:
-            # Beside a cluster's own files, it has come along with them, as with shop/* billing/*.
+            # Skip a file that lies beside its own cluster's files. A glob such as `shop/* billing/*` passes it along
+            # with them.
             live += [
                 file
                 for file in cluster.named_live_settings
@@ -139,7 +145,11 @@ class UserClusters:
             )
 
     def is_left_out(self, stray: FoundFile) -> bool:
-        """Return whether a file of no cluster was only found beside some, and cannot be a node's broken file."""
+        """Return whether a file that belongs to no cluster can be skipped.
+
+        This is so if the file is of a recognised kind and was found by searching a directory that holds a cluster. A
+        file of unknown kind is kept, because it may be a node's broken configuration.
+        """
         if not stray.listed.root or not stray.kind:
             return False
         paths = (
@@ -172,7 +182,7 @@ class UserClusters:
 
 
 def find_clusters(arguments: Sequence[str]) -> UserClusters:
-    """Return the clusters in some files and directories. Raises ConfigError."""
+    """Return the clusters in the given files and directories. Raises ConfigError."""
     listing = list_files(arguments)
     loose, strays = find_loose_clusters(listing)
     clusters = [cluster for directory in listing.host_directories for cluster in _clusters_on(directory)]
@@ -198,7 +208,7 @@ def find_clusters(arguments: Sequence[str]) -> UserClusters:
 
 
 def check_live_settings(clusters: Sequence[UserCluster]) -> None:
-    """Raise ConfigError if the user passed the output of show-config for several clusters, or several for one."""
+    """Raise ConfigError if a show-config file could belong to several clusters, or one cluster has differing ones."""
     owners: dict[str, list[str]] = {}
     for cluster in clusters:
         named = cluster.named_live_settings
@@ -227,7 +237,10 @@ def _is_named_live_settings(file: FoundFile) -> bool:
 def _add_live_settings(
     on_hosts: Sequence[UserCluster], loose: Sequence[LooseCluster], strays: LooseCluster
 ) -> None:
-    """The live settings that the user passed may be those of a directory of hosts, unless they lie beside others."""
+    """Assign the ``show-config`` files that the user passed to the clusters in directories of hosts.
+
+    A file that lies beside the files of a cluster in `loose` stays with that cluster.
+    """
     far = [file for cluster in loose for file in cluster.files if not cluster.is_beside(file.listed)]
     live = list(dict.fromkeys(filter(_is_named_live_settings, (*strays.files, *far))))
     for cluster in on_hosts:
@@ -248,13 +261,13 @@ def _common_directory(cluster: LooseCluster) -> str:
 def _clusters_on(directory: str) -> list[UserCluster]:
     try:
         groups = groups_on(read_directory(directory, for_review=True))
-    except ConfigError:  # reading the cluster reports that
+    except ConfigError:  # the error is reported later, when the cluster is read
         groups = []
     return [UserCluster(directory, members, groups=groups) for members in groups or [[]]]
 
 
 def holds_own_files(paths: Sequence[str]) -> bool:
-    """Return whether some files or directories include a rendered configuration of Patroni, repmgr or Pgpool-II."""
+    """Return whether `paths` include a complete (not templated) configuration of Patroni, repmgr or Pgpool-II."""
     try:
         return bool(find_clusters(paths).clusters)
     except ConfigError:
@@ -262,5 +275,5 @@ def holds_own_files(paths: Sequence[str]) -> bool:
 
 
 def place(paths: Sequence[str], cluster: str | None = None) -> Stack:
-    """Return the hosts of the only cluster in some files, or of the named one. Raises ConfigError."""
+    """Return the stack of the only cluster in `paths`, or of the named cluster. Raises ConfigError."""
     return find_clusters(paths).chosen(cluster).read()

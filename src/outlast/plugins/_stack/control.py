@@ -21,7 +21,7 @@ from outlast.sdk import ClusterError, ClusterSpec, HostError, Lab, Program, Stal
 from outlast.systems._sealed_hosts import SHUTDOWN_S
 
 _TO_START: Final = "to-start"
-"""A directory with an empty file for each unit that the next ``start_node`` starts."""
+"""A directory that queues the units for the next ``start_node``: it has one empty file named after each unit."""
 _ENDS_A_PROGRAM: Final = (
     "service_stop",
     "process_kill",
@@ -42,7 +42,7 @@ class HostControl(ABC):
         self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
 
     def services(self, host: str) -> dict[str, str]:
-        """Return the unit of each program."""
+        """Return the systemd unit of each program on a host, by program name."""
         return self.facts["hosts"][host]["units"] if host in self.facts["hosts"] else {}
 
     def has_manager(self, host: str) -> bool:
@@ -60,11 +60,11 @@ class HostControl(ABC):
         return _COMMANDS.get(program, (program,))
 
     def root_of(self, host: str) -> Path:
-        """Return a host's root as this process sees it."""
+        """Return the path of a host's root directory on this machine."""
         return hosts.root_of(self.lab, host)
 
     def shares_of(self, host: str) -> HostShares:
-        """Return a host's access to the shared directories."""
+        """Return the object that cuts and restores a host's access to the shared directories."""
         return HostShares(self.root_of(host), self.lab.hosts[host].folder)
 
     def process_names(self, node: str) -> tuple[str, ...]:
@@ -85,14 +85,14 @@ class HostControl(ABC):
         ]
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
-        """Translate pids from inside the seal into those of the host's agent."""
+        """Translate PostgreSQL's PIDs from the sealed host's PID namespace into the PIDs that the host's agent sees."""
         files = [f"/proc/{pid}/status" for pid in await self.process_ids(node, "postgres")]
         program = Program("grep", ["grep", "-hs", "^NSpid:", "/dev/null", *files], "log/fault.log")
         done = await self.lab.hosts[node].run(program, timeout_s=hosts.TIMEOUT_S)
         return [int(ids[1]) for ids in map(str.split, done.stdout.splitlines()) if int(ids[-1]) in pids]
 
     async def dcs_leader(self) -> str | None:
-        """Ask every member whether it leads."""
+        """Return the host of the DCS leader, or None unless exactly one member claims to lead. Raises ClusterError."""
         roles = await self._ask_members("role")
         if not any(roles.values()):
             raise ClusterError(
@@ -107,10 +107,11 @@ class HostControl(ABC):
         return {int(port) for ports in (await self._ask_members("ports")).values() for port in ports.split()}
 
     async def _expect_reset(self, host: str) -> bool:
-        """Arrange the worst case for a reset by the watchdog. Return False if etcd's leader cannot be moved.
+        """Prepare the worst case for a watchdog reset of `host`. Return False if etcd's leader cannot be moved there.
 
-        The host stays off until the fault is healed, since a quick reboot could end the outage. If it runs etcd, that
-        member becomes the leader, because the election after the reset renews every lease.
+        The host will stay off until the fault is healed, because a quick reboot could end the outage. If the host runs
+        etcd, its member is made the leader: the election after the reset then renews every lease, which delays the
+        failover.
         """
         await self.lab.hosts[host].put(STAY_OFF, b"")
         if self.dcs_program() != "etcd" or "etcd" not in self.services(host):
@@ -138,7 +139,7 @@ class HostControl(ABC):
         return done.stdout.strip()
 
     async def stop_services(self, host: str, timeout_s: float, *, keeps_dcs: bool = False) -> None:
-        """Stop a host's units in reverse order, and then whatever they have left."""
+        """Stop a host's units in reverse order, and then any leftover processes. `keeps_dcs` leaves the DCS running."""
         kept = [unit for name, unit in self.services(host).items() if keeps_dcs and name in STORES]
         try:
             done = await hosts.run_on(self.lab.hosts[host], "outlast-stop", *kept, timeout_s=timeout_s)
@@ -160,7 +161,7 @@ class HostControl(ABC):
             )
 
     async def entry_host(self) -> str | None:
-        """Return the host that has the address to which clients connect first, or None if none has it."""
+        """Return the host that currently holds the clients' first entry address, or None if no host holds it."""
         address, _ = entry_addresses(self.spec)[0]
         names = [name for name in self.facts["hosts"] if self.lab.hosts[name].is_on]
         if fixed := [name for name in names if self.lab.hosts[name].address == address]:
@@ -183,7 +184,10 @@ class HostControl(ABC):
     async def before_healing(
         self, fault: str, targets: Collection[str], params: Mapping[str, object]
     ) -> None:
-        """Note the units that a fault has ended. A unit that the cluster has stopped, as in fencing, stays down."""
+        """Queue the units that a fault stopped, so that ``start_node`` starts them again.
+
+        A unit that the cluster itself stopped, as in fencing, stays down.
+        """
         for target in self.facts["hosts"].keys() & targets:
             (self.lab.hosts[target].folder / STAY_OFF).unlink(missing_ok=True)
             if unit := self._ended_unit(fault, target, params):
@@ -205,7 +209,10 @@ class HostControl(ABC):
         """Return whether starting a node's server would give the cluster a second primary."""
 
     async def start_node(self, node: str) -> None:
-        """Boot a host, or start the units that were noted. A unit may wait for its peers; this does not."""
+        """Boot a host that is off, or else start its queued units.
+
+        This does not wait until the units are up, because a unit may be waiting for its peers.
+        """
         host = self.lab.hosts[node]
         noted = list(host.folder.glob(f"{_TO_START}/*"))
         if not await hosts.boot(host) and noted:

@@ -28,15 +28,18 @@ from outlast.sdk import At, ConfigError, Source
 
 FILES_MAX: Final = 5000
 BYTES_MAX: Final = 256 << 20
-"""For each host."""
+"""The largest total size of one host's files, in bytes. `FILES_MAX` limits their number."""
 _REVIEWED_BYTES_MAX: Final = 4 << 20
 _PREFIX_MAX: Final = 29
-"""A longer prefix, such as Google Cloud's /32, leaves no address for the lab's own use."""
+"""The longest network prefix that a lab keeps.
+
+A longer prefix, such as Google Cloud's /32, leaves no address for the lab's own use.
+"""
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}")
 
 
 def read_directory(path: str, *, for_review: bool = False) -> Stack:
-    """Return the stack in a directory. for_review: see ``read_file``. Raises ConfigError."""
+    """Return the stack in a directory of hosts. `for_review` truncates very large files. Raises ConfigError."""
     root, stack = Path(path), Stack(path, is_by_host=True)
     if not (root / "hosts").resolve().is_relative_to(root.resolve()):
         raise ConfigError("this link points out of the directory", file=str(root / "hosts"))
@@ -81,7 +84,7 @@ def _read_live_settings(stack: Stack, path: Path) -> None:
 
 
 def _note_strays(stack: Stack) -> None:
-    """Record the programs' files that lie beside the ``hosts`` file, unless a host has a link to them."""
+    """Record as unused the configuration files in the top directory, unless a host has a symlink to them."""
     root = Path(stack.origin)
     files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
     linked = {os.path.realpath(file.origin) for file in files if file and Path(file.origin).is_symlink()}
@@ -150,7 +153,7 @@ def _read_line(stack: Stack, at: At, line: str, *, for_review: bool) -> None:
 
 
 def _host_name(stack: Stack, directory: str) -> str:
-    """Return a directory's name without its domain, unless an earlier host has that name."""
+    """Return a host's name: its directory's name without the domain, or with dashes for dots if that is taken."""
     label = directory.partition(".")[0]
     is_taken = any(host.name == label for host in stack.hosts)
     return directory.replace(".", "-") if is_taken else label
@@ -159,10 +162,10 @@ def _host_name(stack: Stack, directory: str) -> str:
 def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) -> None:
     root, waiting, size = Path(stack.origin), [top], 0
     skipped: dict[str, str] = {}
-    for path in waiting:  # grows while it is walked
+    for path in waiting:  # the loop appends the entries of each directory to `waiting`
         name = f"/{path.relative_to(top)}"
         if path.is_symlink() and (path.parent.suffix == ".wants" or str(path.readlink()) == os.devnull):
-            host.files[name] = HostFile(b"", str(path))  # how systemd enables or masks a unit
+            host.files[name] = HostFile(b"", str(path))  # such a symlink enables or masks a systemd unit
         elif os.path.isdir(path) and _is_inside(path, root):  # noqa: PTH112 - pathlib raises without permission
             try:
                 waiting += sorted(path.iterdir())
@@ -190,7 +193,10 @@ def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) ->
 
 
 def _note_unreadable(stack: Stack, host: StackHost, top: Path, skipped: dict[str, str]) -> None:
-    """Record the programs' own files that cannot be read. skipped: why some files were not opened, by path."""
+    """Record a host's configuration files that cannot be read, and remove them from the host.
+
+    `skipped` maps the path of each file that was not opened to the reason.
+    """
     problems = {path: content_problem(file.content) for path, file in host.files.items()} | skipped
     if not any(problems.values()):
         return
@@ -217,10 +223,10 @@ def _is_inside(path: Path, root: Path) -> bool:
 
 
 def read_file(stack: Stack, path: Path, root: Path, *, for_review: bool = False) -> HostFile | None:
-    """Return a file below root, or record why it is left out. Raises ConfigError if it cannot be read.
+    """Return a file below `root`, or record why it is left out and return None.
 
-    Args:
-        for_review: Whether the start of a very large file is enough. It is then a program or data.
+    With `for_review`, only the start of a very large file is read, because such a file is a program or data. Raises
+    ConfigError if the file cannot be read.
     """
     if reason := unreadable_reason(path, root):
         stack.differ(str(path), reason, "the lab leaves it out")
@@ -237,5 +243,5 @@ def _content_of(path: Path, *, for_review: bool) -> HostFile:
         content = opened.read(CONFIGURATION_BYTES_MAX + 1 if is_cut else BYTES_MAX + 1)
     if snapshot := ACTIVE_SNAPSHOT.get():
         content = snapshot.content(str(path)) or content
-    # Copies often lose their modes, so the lab does not test them.
+    # Copied files often lose their mode bits, so every script and binary counts as executable.
     return HostFile(content, str(path), content.startswith((b"#!", b"\x7fELF")) or os.access(path, os.X_OK))

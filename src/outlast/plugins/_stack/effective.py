@@ -1,4 +1,7 @@
-"""A stack's effective settings as clusters of its manager, which its catalogs of failures and remedies take."""
+"""Converts a stack's effective settings into a ClusterSpec of its manager's system, such as Patroni.
+
+The manager's catalogs of failures and remedies take such a spec.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ def manager_system(spec: ClusterSpec) -> PostgresSystem[Cluster]:
 
 
 def deployed_cluster(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
-    """Return a cluster's stack, or a changed copy of that, as its manager describes it."""
+    """Return the manager's description of `stack`, which holds the files of `spec` or an edited copy of them."""
     manager = manager_system(spec)
     return manager._deployed_cluster(manager.name, Deployment(stack), [node.name for node in spec.nodes])
 

@@ -1,4 +1,4 @@
-"""Where production's clients enter a stack, and as which role."""
+"""Finds the address, port, role and database with which production's clients connect to a stack."""
 
 from __future__ import annotations
 
@@ -31,7 +31,14 @@ _PLAIN_NAME: Final = re.compile(
 
 
 class Listener(NamedTuple):
-    """A proxy's port for writes. bound: its address, if it names one. targets: the hosts and ports behind it."""
+    """The port on which a proxy accepts writes.
+
+    Attributes:
+        service: The proxy.
+        bound: The address that the proxy binds to. It is "" or a wildcard if the proxy has no specific address.
+        port: The port number.
+        targets: The hosts and ports to which the proxy forwards.
+    """
 
     service: HostService
     bound: str
@@ -40,7 +47,7 @@ class Listener(NamedTuple):
 
 
 def virtual_addresses(stack: Stack) -> dict[str, list[str]]:
-    """Return each address that moves, with the hosts that may hold it."""
+    """Return each virtual IP address, with the hosts that may hold it."""
     found: dict[str, list[str]] = {}
     keepalived = [keepalived_of(service) for service in running(stack, "keepalived")]
     for host in stack.hosts:
@@ -52,7 +59,10 @@ def virtual_addresses(stack: Stack) -> dict[str, list[str]]:
 
 
 def entry_of(stack: Stack) -> str:
-    """Return the connection string of the outermost proxy, or else of the servers; at a virtual address if any."""
+    """Return the clients' connection string: to the outermost proxy, or to the servers if there is no proxy.
+
+    A virtual IP address is preferred to the hosts' own addresses.
+    """
     listeners = list(listeners_of(stack))
     inner = {(listener.service.program, port) for listener in listeners for _, port in listener.targets}
     outer = [
@@ -87,7 +97,7 @@ def entry_of(stack: Stack) -> str:
 
 
 def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:
-    """Return each ``HOST:PORT`` at which HAProxy takes reads; at a virtual address if the proxy may hold one."""
+    """Return the facts of each HAProxy read port, by ``HOST:PORT``. HOST is the proxy's virtual IP if it has one."""
     moving = virtual_addresses(stack)
     virtual = {host: address for address, hosts in reversed(moving.items()) for host in hosts}
     names = {address: name for name, address in reversed(stack.names.items())}
@@ -112,7 +122,7 @@ def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:
 
 
 def _standbys_min(backend: HaproxyBackend, deployment: Deployment) -> int:
-    """Return with how many standbys one is certainly meant to serve a backend for reads."""
+    """Return how many standbys must be healthy to be sure that a read backend has a server to use."""
     standbys = max(1, len(deployment.nodes) - 1)
     if len(backend.servers) == 1 or backend.section.endpoint.startswith("async"):
         return standbys
@@ -173,7 +183,7 @@ def password_files(stack: Stack) -> Iterator[tuple[HostService, str]]:
 
 
 def pooler_passwords(stack: Stack) -> dict[str, str]:
-    """Return the passwords that the poolers' files state in plain text."""
+    """Return the plain-text passwords in the poolers' password files, by user."""
     text = "\n".join(service.host.text(path) for service, path in password_files(stack))
     return dict(
         re.findall(r'(?m)^"(.+?)"\s+"(?!md5|SCRAM-)(.+?)"', text) + re.findall(r"(?m)^(\S+?):TEXT(\S+)", text)
@@ -194,7 +204,7 @@ def application(stack: Stack) -> tuple[str, str, str]:
         if rule.method in PASSWORD_METHODS and not rule.is_local and rule.databases != [REPLICATION]
     ]
     if any(rule.databases == rule.users == ["all"] for rule in rules):
-        rules = []  # any name will do
+        rules = []  # a rule admits every user to every database
     admitted = [name for rule in rules for name in rule.users]
     observed = [name for name in application_roles(stack) if name in admitted or not admitted]
     users = [*observed, *admitted, *pooler_passwords(stack)]

@@ -1,4 +1,4 @@
-"""Lets etcd members that once joined a running cluster take part in the start of a lab's new one."""
+"""Adapts etcd members that joined an existing cluster in production, so that they can bootstrap a new one in a lab."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from outlast.plugins._deployment.model.etcd import latest_list
 
 
 def start_as_new(stack: Stack) -> None:
-    """Make all members founders of the cluster as it is now.
+    """Rewrite the members' ``initial-cluster`` options, so that all current members bootstrap the cluster together.
 
-    etcd reads its initial options only while it has no data, so they mean nothing on a running host.
+    etcd reads these options only while it has no data, so they can be out of date on a running host.
     """
     members = Deployment(stack).stores.etcd_members
     if not any(member.joined_later for member in members):

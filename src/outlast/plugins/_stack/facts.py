@@ -1,4 +1,4 @@
-"""What a stack's files say about its servers, its manager and its timeouts. Nothing here changes what runs."""
+"""Derives facts about a stack's servers, manager and timeouts from its files, without changing the files."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from outlast.plugins._stack.section import HostFacts, SlotCopyFacts
 from outlast.plugins.postgres.servers._standby_names import standby_names
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
-"""The system of each program, in the order in which they take charge of a failover."""
+"""Maps each manager program to its Outlast system. If a stack runs several, the first one listed handles failovers."""
 MARGIN_S: Final = 5
 _VERSION: Final = re.compile(r"(?:/postgresql/|/pgsql[-/]|postgresql[@-])(1\d)\b")
 
 
 def is_on(value: object) -> bool:
-    """Return whether a setting is a switch that is on."""
+    """Return whether a setting's value means true, such as "on" or "yes"."""
     return str(value).lower() in ("true", "on", "yes", "1")
 
 
@@ -43,17 +43,17 @@ def statements(host: StackHost, *, unread_too: bool = False) -> str:
 
 
 def manager_of(stack: Stack) -> str:
-    """Return the system that fails over."""
+    """Return the system that handles the stack's failovers, or "streaming" if no manager runs."""
     return next((name for program, name in MANAGERS.items() if running(stack, program)), "streaming")
 
 
 def uses_raft(stack: Stack) -> bool:
-    """Return whether the Patroni nodes are their own DCS."""
+    """Return whether Patroni uses its built-in Raft instead of an external DCS."""
     return any(member.dcs_kind == "raft" for member in Deployment(stack).patroni.members.values())
 
 
 def host_facts(host: StackHost) -> HostFacts:
-    """Return a host's programs, and where its PostgreSQL is."""
+    """Return a host's programs, its manager's configuration, and PostgreSQL's port and data directory."""
     services = {service.program: service for service in services_of(host) if service.program}
     facts = HostFacts(
         units={name: service.unit.name for name, service in services.items()},
@@ -82,7 +82,7 @@ def dcs_members(stack: Stack) -> list[str]:
 
 
 def dcs_ports(stack: Stack) -> list[int]:
-    """Return the ports of the DCS: the usual ones, and those that Patroni's files and its own name."""
+    """Return the ports of the DCS: its default ports, and those in its configuration or in Patroni's."""
     deployment = Deployment(stack)
     named = {
         endpoint.port for member in deployment.patroni.members.values() for endpoint in member.dcs_endpoints
@@ -110,7 +110,7 @@ def version_of(stack: Stack) -> int | None:
             return version
     if servers := running(stack, "patroni", "postgres"):
         host = servers[0].host
-        text = code_of(statements(host))  # a unit or a script may name the programs
+        text = code_of(statements(host))  # a unit or a script may have the version in a path
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
             return int(found[1])
         if stated := host.versions.get("postgres"):
@@ -119,10 +119,11 @@ def version_of(stack: Stack) -> int | None:
 
 
 def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "strict", "quorum"]:
-    """Return the synchronous mode, as a cluster file names it.
+    """Return the synchronous replication mode, as a value of ``sync`` in a cluster file.
 
     Args:
-        patroni: The version that reads the files. The default is that of the user's first node.
+        stack: The hosts and their files.
+        patroni: The Patroni version that interprets the files. The default is the version on the user's first node.
     """
     cluster = Deployment(stack).patroni
     first_version = next((member.version for member in cluster.members.values()), "")
@@ -143,7 +144,7 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
 
 
 def delays(stack: Stack) -> Iterator[tuple[str, float]]:
-    """Yield the waits that add up to the longest failover that the files allow, each with its seconds."""
+    """Yield the name and the seconds of each delay in a failover. Their sum is the longest expected failover."""
     if nodes := running(stack, "patroni"):
         timing = Deployment(stack).patroni.dynamic.timing
         yield from ((key, float(timing[key])) for key in ("ttl", "loop_wait"))
@@ -152,7 +153,7 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
         }:
             yield "retry_timeout for a DCS member on the same host", float(timing["retry_timeout"])
     deployment = Deployment(stack)
-    # The slowest node decides, because it may be the one to notice the failure.
+    # Use the delays of the slowest node, because it may be the one that has to notice the failure.
     for managers in (deployment.repmgr_nodes, deployment.pgpools):
         waits = [list(manager.delays()) for manager in managers]
         yield from max(waits, key=lambda own: sum(seconds for _, seconds in own), default=[])
@@ -164,7 +165,10 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
 
 
 def slot_copies(stack: Stack) -> SlotCopyFacts | None:
-    """Return what Patroni must copy, if anything. It takes a cycle each to create, publish and copy a slot."""
+    """Return the logical slots that Patroni copies to standbys and how long to wait, or None if there are none.
+
+    Patroni needs three loops: one each to create, publish and copy a slot.
+    """
     deployment = Deployment(stack)
     dynamic = deployment.patroni.dynamic
     if not dynamic.uses_slots or not dynamic.logical_slots:

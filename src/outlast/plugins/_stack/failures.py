@@ -21,7 +21,7 @@ from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
 
 
 class StackFailures(FailureCatalog):
-    """Adds the failures of Patroni, of its DCS, and of the hosts of redundant proxies."""
+    """The failure catalog of a stack. It adds failures of Patroni, the DCS, and the proxies and their hosts."""
 
     def __init__(self, spec: ClusterSpec) -> None:
         self._facts = facts_of(spec)
@@ -37,7 +37,8 @@ class StackFailures(FailureCatalog):
         mode = manager.replication_mode(effective)
         self._manager_catalog = manager.failure_catalog(effective, mode)
         self._modelled = {failure.drill.name: failure for failure in self._manager_catalog.failures()}
-        if spec.sync != effective.sync:  # the lab has another release of Patroni, or it does not set the mode
+        # The modes differ if the lab runs another Patroni release, or if Patroni does not set the mode.
+        if spec.sync != effective.sync:
             mode = replace(stated_mode(spec), parameters=mode.parameters)
             if self._has_patroni and mode.is_quorum:
                 mode = replace(mode, is_strict=dynamic.is_strict)
@@ -46,21 +47,25 @@ class StackFailures(FailureCatalog):
         self._services = ServiceFailures(self, stack, self._loop_s + self._retry_s)
 
     def unseen_loop_s(self) -> float:
-        """Return the period of repmgrd's or Pgpool-II's check."""
+        """Return the interval, in seconds, at which repmgrd or Pgpool-II checks the servers."""
         return max((failure.unseen_loop_s for failure in self._modelled.values()), default=0)
 
     def candidates(self) -> list[str]:
-        """Leave out the standbys whose tags or priorities forbid a promotion, unless that leaves none to try."""
+        """Return the standbys whose tags and priorities allow a promotion, or else the first candidate."""
         moves = self._modelled["switchover"].drill.timeline if "switchover" in self._modelled else ()
         names = super().candidates()
         return [name for name in names if any(move.params["to"] == name for move in moves)] or names[:1]
 
     def standby_loss_stalls(self) -> bool:
-        """Pgpool-II connects each session to every server."""
+        """Return whether losing a standby stalls clients. It does with Pgpool-II, whose sessions use every server."""
         return bool(self._hosts_of("pgpool")) or super().standby_loss_stalls()
 
     def _standby_away_s(self) -> float:
-        """A primary that depends on the DCS member of a standby's host goes on committing until it demotes itself."""
+        """Return how many seconds a standby's host stays down in a drill.
+
+        If that host is also a DCS member, the primary may depend on it. The primary goes on committing until it demotes
+        itself, so the fault must last longer than that.
+        """
         members = {member.name for member in self.spec.dcs}
         if self._uses_raft or any(node.name in members for node in self.standbys):
             return max(BRIEF_S, self._loop_s + self._retry_s + 3)
@@ -78,7 +83,10 @@ class StackFailures(FailureCatalog):
         return [name for name, host in self._facts["hosts"].items() if program in host["units"]]
 
     def tolerated_s(self) -> float:
-        """A primary that cannot reach the DCS for retry_timeout demotes itself."""
+        """Return the seconds of disruption that the manager tolerates: Patroni's ``retry_timeout``, or else 0.
+
+        A primary that cannot reach the DCS for longer demotes itself.
+        """
         return self._retry_s if self._has_patroni else 0
 
     def _stall_range_s(self) -> tuple[float, float]:
@@ -92,7 +100,8 @@ class StackFailures(FailureCatalog):
                 stack_of(self.spec)
             )  # otherwise an operator decides which node starts
         if len(self._circumstances.vrrp_hosts) > 1 and name == "network-flaps":
-            return False  # it cuts off a standby, which only a DCS keeps from promoting itself
+            # This drill isolates a standby, and only a DCS keeps an isolated standby from promoting itself.
+            return False
         return self._manager_catalog._supports(name.removeprefix("primary-"))
 
     def _cuts_standby_link(self) -> bool:
@@ -103,11 +112,18 @@ class StackFailures(FailureCatalog):
         return circumstances_of(self.spec)
 
     def partition_heal(self) -> float | str:
-        """Patroni demotes a primary that is cut off before it promotes another."""
+        """Return when to heal a partition of the primary.
+
+        With Patroni, it can last until after the failover, because the isolated primary is demoted before another node
+        is promoted.
+        """
         return "after_failover" if self._has_patroni else super().partition_heal()
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield a Patroni that dies or hangs. Its unit may restart it, so a failover is not required."""
+        """Yield the failures in which the primary's Patroni dies or hangs.
+
+        No failover is required, because systemd may restart Patroni.
+        """
         for fault, name, verb in (
             ("process_kill", "manager-kill", "dies"),
             ("process_pause", "manager-hang", "hangs"),
@@ -128,7 +144,10 @@ class StackFailures(FailureCatalog):
                 yield replace(failure, extra_outage_s=self._renewed_lease_s())
 
     def _renewed_lease_s(self) -> float:
-        """Return how long an election can renew the leader key, after the watchdog has reset the DCS's leader."""
+        """Return the seconds by which a failover may be delayed if the watchdog resets the DCS leader's host.
+
+        The DCS election that follows renews the lease of Patroni's leader key.
+        """
         shares_host = any(member.name == self.spec.primary().name for member in self.spec.dcs)
         return self._ttl_s if self.spec.watchdog and shares_host else 0
 
@@ -166,19 +185,22 @@ class StackFailures(FailureCatalog):
         return any(map(self._hosts_of, ("haproxy", "pgbouncer", "pgpool")))
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the known weaknesses of the settings."""
+        """Yield the failures that test known weaknesses of the settings."""
         pools = self._hosts_of("pgpool")
         for name, failure in self._modelled.items():
             timeline = failure.drill.timeline
             if name == "balancer-loses-primary":
                 if self.spec.primary().name in pools:
-                    continue  # the primary's partition is the same failure
+                    continue  # the partition of the primary already tests this
                 timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
             if failure.origin == "weakness" and name != "client-without-timeouts":
                 yield replace(failure, drill=replace(failure.drill, route=self.route, timeline=timeline))
 
     def failures(self) -> Iterator[FailureMode]:
-        """Add the failures of services. Leave out the switchover of a manager that has no command for it."""
+        """Yield the common failures, and those of the services.
+
+        Omit the switchover if the manager has no such command.
+        """
         listed = [
             failure
             for failure in super().failures()
@@ -190,7 +212,7 @@ class StackFailures(FailureCatalog):
         yield from self._services.of_services()
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add what sealed hosts cannot show."""
+        """Yield what the assessment does not test, including what sealed hosts cannot reproduce."""
         if not self._can_switch:
             yield UntestedItem(
                 "A planned switchover", "write your runbook as a drill with the action command"
@@ -205,7 +227,7 @@ class StackFailures(FailureCatalog):
         yield from super().untested()
 
     def untested_on_sealed_hosts(self) -> Iterator[UntestedItem]:
-        """Yield what the user's own hosts would show."""
+        """Yield the mistakes that would show on the user's real hosts, but not on sealed hosts."""
         if stack_of(self.spec).observed:
             yield UntestedItem(
                 "SELinux and AppArmor rules, and whether other hosts accept an SSH key",

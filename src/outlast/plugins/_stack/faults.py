@@ -1,4 +1,4 @@
-"""Faults on sealed hosts: a command of the user's, and the changes that the usual faults need here."""
+"""The fault that runs a user's shell command, and the variants of the standard faults for sealed hosts."""
 
 from __future__ import annotations
 
@@ -39,12 +39,15 @@ if TYPE_CHECKING:
 
 _UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
 _UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
-"""These rely on the block devices, paths, certificates or backups of a generated lab."""
+"""The fault mechanisms that sealed hosts do not support.
+
+Like the faults in `_UNSUPPORTED`, they rely on the block devices, paths, certificates or backups of a generated lab.
+"""
 _PARTIAL_PARTITIONS: Final = ("majority-ring", "dcs-only", "replication-only")
 
 
 class RunCommand(Operation):
-    """A step of a runbook. If it fails or hangs, so does the drill."""
+    """Runs a shell command on a host, as a step of a runbook. If the command fails or hangs, the drill fails."""
 
     name = "command"
     about = "run a shell command on a host whose files run as written"
@@ -55,7 +58,7 @@ class RunCommand(Operation):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Only a sealed host may run the user's commands."""
+        """Return a reason unless the cluster runs on sealed hosts. The user's commands may run only in that sandbox."""
         return (
             None
             if cluster.spec.system == SYSTEM
@@ -63,7 +66,7 @@ class RunCommand(Operation):
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse a command or a user that is not text."""
+        """Raise ConfigError for an invalid timeout, user or command, or for a command that contains a secret."""
         number(params, "timeout_s", 1)
         for key in ("run", "user"):
             if not isinstance(params[key], str) or not params[key]:
@@ -76,19 +79,20 @@ class RunCommand(Operation):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """This step needs no preparation."""
+        """Choose the name of the marker file that records the command's success."""
         return Injection(self.name, targets, params, {"id": f"command-{rng.getrandbits(48):x}"})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Run the command on one target after another."""
-        from outlast.plugins._stack.hosts import run_on  # here: listing the faults must stay quick
+        # Imported here, so that listing the faults stays quick.
+        from outlast.plugins._stack.hosts import run_on
 
         params = injection.params
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             (host.folder / str(injection.details["id"])).unlink(missing_ok=True)
             try:
-                # Through stdin, because arguments are visible to the machine's other users.
+                # Pass the command through stdin, because arguments are visible to the machine's other users.
                 done = await run_on(
                     host,
                     "bash",
@@ -106,7 +110,7 @@ class RunCommand(Operation):
             await host.put(str(injection.details["id"]), b"")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """The command has succeeded on every target."""
+        """Report whether the command has succeeded on every target."""
         done = all(
             (cluster.lab.hosts[name].folder / str(injection.details["id"])).exists()
             for name in injection.targets
@@ -119,7 +123,10 @@ def _control(cluster: Cluster) -> HostControl:
 
 
 class Shutdown(StopAll):
-    """Has each host's service manager stop its units. ``outlast stop`` adds the parameter ``whole_host``."""
+    """Stops the hosts' units through each host's service manager.
+
+    ``outlast stop`` adds the parameter ``whole_host``, which stops the DCS together with the other units.
+    """
 
     def _keeps_dcs(self, cluster: Cluster, host: str, params: Mapping[str, JSON]) -> bool:
         is_node = any(node.name == host for node in cluster.spec.nodes)
@@ -131,7 +138,10 @@ class Shutdown(StopAll):
         return [pid for name in names for pid in await control.process_ids(host, name)]
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop the hosts together, and the DCS last."""
+        """Stop the units on all target hosts in parallel.
+
+        Unless ``whole_host`` is set, the DCS stops last or not at all.
+        """
         stop, params = _control(cluster).stop_services, injection.params
         timeout_s = number(params, "stop_s")
         if not params.get("whole_host"):
@@ -145,10 +155,13 @@ class Shutdown(StopAll):
 
 
 class SharedHostDcsSignal(DcsSignal):
-    """Signals only the DCS on a host that runs other programs too, and keeps its unit from restarting it."""
+    """Signals only the DCS process on a host that may run other programs too.
+
+    A killed DCS is not restarted by its unit.
+    """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Needs a DCS."""
+        """Return a reason if the cluster has no DCS."""
         return None if cluster.spec.dcs else "this cluster has no DCS"
 
     async def prepare(
@@ -159,8 +172,9 @@ class SharedHostDcsSignal(DcsSignal):
         return await ProcessSignal.prepare(self, cluster, targets, {"process": store}, rng)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Hold the units, and signal."""
-        from outlast.plugins._stack.hosts import run_on  # here: listing the faults must stay quick
+        """Send the signal. Before a SIGKILL, turn off the automatic restart of the DCS's unit."""
+        # Imported here, so that listing the faults stays quick.
+        from outlast.plugins._stack.hosts import run_on
 
         if self.number is signal.SIGKILL:
             for target in injection.targets:
@@ -170,7 +184,7 @@ class SharedHostDcsSignal(DcsSignal):
 
 
 class OwnPortsPartition(NetPartition):
-    """Blocks the ports that the user's programs listen on, where a partition concerns only one program.
+    """A network partition that uses the ports in the user's configuration when it blocks only one program's traffic.
 
     A host that is cut off from all others loses the shared directories too.
     """
@@ -180,7 +194,10 @@ class OwnPortsPartition(NetPartition):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Ask the DCS for its ports: a unit or a script may set them where Outlast does not read."""
+        """Plan the partition. For ``dcs-only``, first ask the running DCS for its ports.
+
+        A unit or a script may set the ports in a way that Outlast does not parse.
+        """
         if params["kind"] == "dcs-only":
             self._listening = tuple(sorted(await _control(cluster).dcs_ports()))
         return await super().prepare(cluster, targets, params, rng)
@@ -188,13 +205,13 @@ class OwnPortsPartition(NetPartition):
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
-        """Return the usual rules with those ports."""
+        """Return the standard partition rules, with the user's DCS or PostgreSQL ports instead of the defaults."""
         facts = facts_of(cluster.spec)
         servers = sorted({host["port"] for host in facts["hosts"].values()} - {0})
         stores = dict.fromkeys((*self._listening, *facts["dcs_ports"]))
         ports = tuple(stores if params["kind"] == "dcs-only" else servers)
         if params["kind"] == "dcs-only" and facts["manager"] == "patroni" and not cluster.spec.dcs:
-            # With Raft, each Patroni is a member of the DCS.
+            # With Raft, each Patroni is a member of the DCS, so isolate the targets on the DCS's ports.
             isolation = super().rules(cluster, targets, {**params, "kind": "isolate"}, rng)
             return [replace(rule, ports=ports) for rule in isolation]
         return [
@@ -202,20 +219,20 @@ class OwnPortsPartition(NetPartition):
         ]
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Apply the rules, and take the shares away."""
+        """Apply the rules, and cut fully isolated hosts off from the shared directories."""
         await super().act(cluster, injection)
         for host in _cut_off(cluster, injection):
             _control(cluster).shares_of(host).cut(_partition_id(injection))
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Remove the rules, and give the shares back."""
+        """Remove the rules, and restore access to the shared directories."""
         await super().heal(cluster, injection)
         for host in _cut_off(cluster, injection):
             _control(cluster).shares_of(host).restore(_partition_id(injection))
 
 
 def _cut_off(cluster: Cluster, partition: Injection) -> list[str]:
-    """Return the hosts that a partition separates from the rest of the network, where the shares are."""
+    """Return the hosts that a partition isolates completely, so that they also lose the shared directories."""
     params = partition.params
     if params["peers"] != "all" or params["kind"] in _PARTIAL_PARTITIONS:
         return []
@@ -227,7 +244,7 @@ def _partition_id(partition: Injection) -> str:
 
 
 def adapted(kind: Fault) -> Fault:
-    """Return a fault in the form that works on sealed hosts, or one that says why there is none."""
+    """Return the variant of a fault for sealed hosts. An unsupported fault is returned marked as unavailable."""
     if isinstance(kind, DcsSignal):
         return SharedHostDcsSignal(kind.name, kind.about, kind.number, kind.on)
     if type(kind) is NetPartition:

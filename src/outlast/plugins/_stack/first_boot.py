@@ -1,4 +1,7 @@
-"""Supplies what an administrator does by hand without Patroni: create the primary, clone it, and register the nodes."""
+"""Generates the first-boot scripts of a cluster without Patroni.
+
+They do what an administrator does by hand: create the primary, clone the standbys, and register the nodes.
+"""
 
 from __future__ import annotations
 
@@ -37,12 +40,15 @@ if [ -f "$given/postgresql.auto.conf" ]; then
 fi
 cp -R "$given/." "$data/"
 """
-"""Puts the user's files back, and keeps the connection to the primary that cloning has added."""
+"""Shell code that copies the user's files back into the data directory.
+
+It keeps the ``primary_*`` settings that cloning has added to postgresql.auto.conf.
+"""
 _WITHOUT_REPMGR: Final = RepmgrNode(FileSettings(FileSetting("repmgr", "")))
 
 
 def supply_first_boots(stack: Stack) -> None:
-    """Give a script to each host that runs PostgreSQL without Patroni, unless it has one."""
+    """Generate a first-boot script for each PostgreSQL host that lacks one, unless the cluster runs Patroni."""
     complete = with_units(stack)
     names = {service.host.name for service in running(complete, "postgres")}
     servers = {host.name: _NewServer(host) for host in complete.hosts if host.name in names}
@@ -91,13 +97,18 @@ def supply_first_boots(stack: Stack) -> None:
 
 
 class _NewServer:
-    """A host whose PostgreSQL has no data yet. settings: with those of ALTER SYSTEM. upstream: its primary_conninfo."""
+    """A host whose PostgreSQL has no data yet, and needs a first-boot script.
+
+    Attributes:
+        settings: The server's settings, including those from ALTER SYSTEM.
+        upstream: The connection options in the server's ``primary_conninfo``.
+    """
 
     def __init__(self, host: StackHost) -> None:
         services, facts = {service.program: service for service in services_of(host)}, host_facts(host)
         self.host, self.data, self.port = host, facts["data"].rstrip("/"), facts["port"]
         self.postgres = services["postgres"]
-        # A node is registered even if its repmgrd does not run.
+        # Include a disabled repmgrd, because its node must be registered anyway.
         self.repmgrd = next(
             (
                 service
@@ -114,12 +125,12 @@ class _NewServer:
 
     @property
     def is_witness(self) -> bool:
-        """Whether the name of its repmgr node or file says so."""
+        """Whether this is a repmgr witness, judging by the name of its repmgr node or configuration file."""
         return self.repmgr.is_witness
 
     @property
     def replicator(self) -> str:
-        """The role that it replicates as."""
+        """The role that this server uses for replication."""
         if self.repmgrd:
             return self.repmgr.value("replication_user") or self.login["user"]
         rules = (rule for rule in embedded_rules(statements(self.host)) if REPLICATION in rule.databases)
@@ -127,12 +138,12 @@ class _NewServer:
         return self.upstream.get("user") or next(admitted, "repl")
 
     def follows(self, stack: Stack, primary: _NewServer) -> bool:
-        """Return whether its files name no other upstream than the primary."""
+        """Return whether this server's ``primary_conninfo`` points at `primary`, or names no host."""
         address = stack.address_of(self.upstream.get("host", primary.host.name))
         return any(address == str(interface.ip) for interface in primary.host.addresses)
 
     def script(self, stack: Stack, primary: _NewServer, passwords: Mapping[str, str]) -> Iterator[str]:
-        """Yield the lines of its script."""
+        """Yield the lines of this host's first-boot script."""
         if not self.data:
             raise ConfigError(
                 f"no file says where the data directory of {self.host.name} is",
@@ -163,7 +174,10 @@ class _NewServer:
             yield f"{repmgr} standby register"
 
     def _create(self, passwords: Mapping[str, str]) -> Iterator[str]:
-        """Single-user mode needs no rule in pg_hba.conf."""
+        """Yield the commands that create the data directory and the roles.
+
+        The SQL runs in single-user mode, which needs no rule in pg_hba.conf.
+        """
         commands = [
             f"{'ALTER' if user == 'postgres' else 'CREATE'} USER {identifier(user)} "
             f"SUPERUSER REPLICATION PASSWORD {literal(password)}"
@@ -191,7 +205,8 @@ class _NewServer:
 
     def _configure(self) -> Iterator[str]:
         config = PurePosixPath(self.postgres.config)
-        if config.parent != PurePosixPath(self.data):  # as Debian's pg_createcluster does
+        # The configuration is elsewhere, so remove the data directory's copies, as Debian's pg_createcluster does.
+        if config.parent != PurePosixPath(self.data):
             yield 'rm -f "$data/postgresql.conf" "$data/pg_hba.conf"'
         yield _RESTORE
         for directory in included_directories(self.host):

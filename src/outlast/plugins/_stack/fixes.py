@@ -1,4 +1,4 @@
-"""Turns a fix into diffs and steps, and into the cluster that runs the files with those diffs."""
+"""Turns a fix into file diffs and steps to apply them, and builds the cluster that runs the patched files."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
         return changes
     try:
         steps = steps_on_hosts(stack_of(spec), stack_of(_with_diffs(spec, changes)), diffs)
-    except ConfigError as error:  # the assessment's results must still be reported
+    except ConfigError as error:  # Do not raise, because the assessment's results must still be reported.
         steps = [
             f"There are no steps, because the changed files cannot be read ({error.message}). Assess them again."
         ]
@@ -42,7 +42,7 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
 
 
 def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return a fix with general steps. Its settings are applied on top of the review's corrections."""
+    """Return a fix's diffs, with generic steps. The fix's settings are applied on top of the review's corrections."""
     if of_units := {
         key: value for key, value in settings.items() if key.partition(".")[0] in RESTART_SECTIONS
     }:
@@ -60,7 +60,7 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
         _change(change.file, both.content(change.file) or b"", change.steps) if change.diff else change
         for change in changes
     ]
-    # The corrections' steps come last, because a reload among them must not be what turns on a watchdog.
+    # The corrections' steps come last. They may include a reload, which must not activate a watchdog prematurely.
     steps = tuple(dict.fromkeys(step for change in corrections for step in change.steps))
     unique = [
         *edited,
@@ -75,7 +75,10 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
 def _with_drop_ins(
     spec: ClusterSpec, of_units: Mapping[str, object], others: Mapping[str, object]
 ) -> tuple[ConfigChange, ...]:
-    """Return the other changes and the drop-ins, or nothing if some cannot be made."""
+    """Return the changes for the settings `others`, and systemd drop-ins for the settings `of_units`.
+
+    The result is empty if either part cannot be made.
+    """
     changes = _file_changes(spec, others) if others else ()
     if others and not changes:
         return ()
@@ -86,7 +89,7 @@ def _with_drop_ins(
 
 
 def _with_upgrade(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return the other changes and then the upgrade, or nothing if those cannot be made."""
+    """Return the changes for a fix that includes an upgrade, with the upgrade last, or () if they cannot be made."""
     others = {key: value for key, value in settings.items() if key != UPGRADE_KEY}
     changes = _file_changes(spec, others) if others else ()
     listing = stack_of(spec).versions_file
@@ -97,7 +100,7 @@ def _with_upgrade(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
 
 
 def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
-    """Return the command that gives a running Patroni the corrections of its dynamic settings."""
+    """Return the step that applies corrected dynamic settings with ``patronictl edit-config``, or []."""
     old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, corrected))
     words = edit_config_options(changed_keys(old, new))
     command = redacted_command(["patronictl", "edit-config", *words])
@@ -105,8 +108,9 @@ def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
 
 
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
-    """Return the corrections of the review's errors, and of the warnings of some rules."""
-    from outlast.plugins._stack.review import corrected_files, review_files  # here: a drill does without it
+    """Return the changes that correct all of the review's errors, and the warnings of the given `rules`."""
+    # Imported here, because drills do not need it.
+    from outlast.plugins._stack.review import corrected_files, review_files
 
     files, changes = facts_of(spec)["files"], []
     ignore, cluster = facts_of(spec).get("ignore", ()), facts_of(spec).get("cluster")
@@ -116,7 +120,7 @@ def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
         steps = (
             f"(untested) {item.summary.rstrip('.')}. {item.correction}" for item in items if item.file == file
         )
-        with suppress(NotEditableError):  # the line holds a secret
+        with suppress(NotEditableError):  # skip a file whose diff would show a secret
             changes.append(_change(file, content, tuple(steps)))
     return changes
 
@@ -130,7 +134,10 @@ def _by_path(changes: Sequence[ConfigChange]) -> dict[str, str]:
 
 
 def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
-    """Return the cluster of the files with a fix's diffs applied. Raises UnavailableError if it needs more."""
+    """Return the cluster with a fix's diffs applied to its files.
+
+    Raises UnavailableError if diffs cannot express the whole fix, or if the files have changed on disk.
+    """
     if known_stack(spec).document["stack"]["digest"] != facts_of(spec)["digest"]:
         raise UnavailableError("your files changed during the assessment; assess them again")
     changes = _file_changes(spec, settings)

@@ -63,7 +63,7 @@ _NEWER_CONSUL: Final = (
 
 
 def note_gaps(stack: Stack) -> None:
-    """Record what the lab lacks as differences, and lower the settings that do not fit in its copies of the files."""
+    """Record what the lab lacks as lab differences, and reduce memory and connection limits that are too big for it."""
     moving = r"^[ \t]*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
     known = {str(address.ip) for host in stack.hosts for address in host.addresses}
     known |= {str(stack.client.ip)} if stack.client else set()
@@ -106,7 +106,10 @@ def note_gaps(stack: Stack) -> None:
 def _note_commands(
     stack: Stack, host: StackHost, file: HostFile, commands: Sequence[FileSetting] = ()
 ) -> None:
-    """Record the programs that a file runs and the lab lacks. commands: those of the host's keepalived, in any file."""
+    """Record the programs that a file runs and the lab lacks.
+
+    `commands` are the commands in the host's keepalived configuration. Only those that come from `file` are checked.
+    """
     code = code_of(file.text)
     functions = re.findall(r"(?m)^[ \t]*(?:function\s+|(?=[\w-]+\s*\(\)))([\w-]+)", code)
     lines = [(line.line, line.text) for line in command_lines(file.text)]
@@ -151,7 +154,10 @@ def _is_absent(stack: Stack, known: set[str], name: str) -> bool:
 
 
 def _advertise_etcd(stack: Stack) -> None:
-    """An etcd that listens everywhere and advertises nothing takes the address of the default route. A lab has none."""
+    """Give an advertised peer URL to each etcd that listens on 0.0.0.0 and has none.
+
+    Such an etcd would use the address of the default route, but a lab has no default route.
+    """
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         for service in (service for service in services_of(complete) if service.program == "etcd"):
             member = member_of(service)
@@ -181,7 +187,11 @@ def _exists(host: StackHost, program: str) -> bool:
 
 
 def _for_old_consul(stack: Stack, file: HostFile) -> HostFile:
-    """Return a file for the Consul that ``outlast install`` fetches. It is version 1.7, and rejects newer options."""
+    """Return a configuration file adapted to Consul 1.7, which ``outlast install`` fetches.
+
+    That version rejects newer options. ``ui_config`` is replaced, and other newer options are recorded as lab
+    differences.
+    """
     if not is_fetched("consul"):
         return file
     text = with_switch_instead(file.text, "ui_config", "ui")

@@ -15,7 +15,10 @@ from outlast.plugins.postgres.importers.draft import is_address
 
 
 def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[[str], bool]) -> None:
-    """Record what an HAProxy cannot reach. is_absent: whether the lab has no host with a name or an address."""
+    """Record as lab differences the servers, addresses and name servers that an HAProxy cannot reach in the lab.
+
+    `is_absent` returns whether the lab has no host with a given name or address.
+    """
     own = [backend.section for backend in haproxy.backends]
     for section in haproxy.sections:
         is_foreign = section not in own and section.leads_to == "postgresql"
@@ -25,7 +28,8 @@ def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[
                 stack.differ(at.file, "HAProxy asks a DNS server", "the lab has none", line=at.line)
             for host in (server.host, server.option("addr")):
                 if _is_literal(host) and is_absent(host):
-                    # A name that does not resolve keeps HAProxy from starting, whichever cluster it belongs to.
+                    # A missing host of another cluster matters only if it is a name: HAProxy does not start if a name
+                    # does not resolve.
                     matters = not is_foreign or not is_address(host)
                     lab = "nothing answers there in the lab"
                     stack.differ(
@@ -43,7 +47,7 @@ def _is_literal(host: str) -> bool:
 
 
 def _has_name_server(haproxy: HaproxyConfig) -> bool:
-    """Return whether HAProxy asks Consul, or the lab's stand-in for Docker."""
+    """Return whether HAProxy uses a name server that the lab has: Consul, or the stand-in for Docker's DNS."""
     lines = [line for section in haproxy.sections for line in section.all("nameserver")]
     servers = ["".join(line.words[2:3]) for line in lines] or [f"{DOCKER_DNS}:53"]
     is_container = DOCKER_DNS in haproxy.service.host.text("/etc/resolv.conf")

@@ -27,31 +27,40 @@ from outlast.sdk import ConfigError, Host, HostError, Lab, Program, wait_for
 from outlast.workloads.config import CLIENT_HOST
 
 DISK_MB: Final = 1024
-"""A host's files are in memory, because nothing else gives an ordinary user a disk that can fill up by itself."""
+"""The size of each host's disk, in MiB.
+
+The disk is a tmpfs, which is the only way for an unprivileged user to get a separate file system that can fill up.
+"""
 AUTHORITY: Final = "ca.crt"
 FIRMWARE: Final = "firmware"
 TIMEOUT_S: Final = 20.0
 _IDLE_ETCD: Final = "[Service]\nEnvironment=GOMAXPROCS=1\nEnvironment=ETCD_HEARTBEAT_INTERVAL=200\n"
-"""An idle member spends its CPU time on Go's spinning threads and on heartbeats. Elections take as long as before."""
+"""A systemd drop-in that reduces the idle CPU use of an etcd that the lab supplies.
+
+An idle member spends its CPU time on Go's spinning threads and on heartbeats. The election timeout is unchanged.
+"""
 
 
 def root_of(lab: Lab, host: str) -> Path:
-    """Return a host's root as this process sees it. The path is short enough for a socket."""
+    """Return the path of a host's root directory on this machine. It is short enough for a Unix socket's address."""
     return Path(f"/proc/{init_pid(lab.folder)}", "root", "run", lab.hosts[host].address)
 
 
 async def run_on(
     host: Host, *argv: str, user: str = "root", timeout_s: float = TIMEOUT_S, stdin: bytes = b""
 ) -> Completed:
-    """Run a command inside a host's seal, or one of ``guest.commands._enter``. Raises TimeoutError or HostError."""
+    """Run a command inside a sealed host. Raises TimeoutError or HostError.
+
+    The command may also be one of the ``outlast-*`` requests that ``guest.commands._enter`` handles.
+    """
     words = [f"{guest_client.__name__}:forked", str(host.folder / "enter"), "-u", user, "--", *argv]
-    # The quotes keep this process from being taken for the program itself.
+    # Quote the process name, so that a search for the program's processes does not find this wrapper.
     program = Program(f"'{argv[0]}'", words, "log/commands.log", module=True, host_time=False)
     return await host.run(program, timeout_s=timeout_s, stdin=stdin)
 
 
 async def boot(host: Host) -> bool:
-    """Boot a host that is powered on, unless it runs. Return whether it was booted."""
+    """Boot a powered-on host unless it is already running. Return whether it was booted."""
     if any(process.name == FIRMWARE for process in await host.processes()):
         return False
     await host.spawn(
@@ -61,7 +70,7 @@ async def boot(host: Host) -> bool:
 
 
 async def wait_for_init(lab: Lab, name: str) -> None:
-    """Wait until a new host takes commands, which it does only once its seal is proved."""
+    """Wait until a new host accepts commands. It does so only after its sandbox has passed the isolation check."""
 
     async def unready() -> str:
         return "" if (root_of(lab, name) / "run/outlast/control").exists() else "its init has not started"
@@ -70,7 +79,7 @@ async def wait_for_init(lab: Lab, name: str) -> None:
 
 
 async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostPrograms]) -> None:
-    """Create a stack's hosts, powered off, and the clients' host. It adds the lab's files to the stack."""
+    """Create a stack's hosts, powered off, and the clients' host. Certificates are added to `stack` if it needs any."""
     virtual = list(virtual_addresses(stack))
     taken = {
         *stack.names.values(),
@@ -122,9 +131,9 @@ async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
 
 
 async def _share(lab: Lab, host: Host, sources: dict[str, Path]) -> dict[str, str]:
-    """Mount the shared directories in a host's directory, which may be all that it sees of the lab's.
+    """Bind-mount the shared directories into a host's own directory, since the host may see no other part of the lab.
 
-    Return each mount point inside the seal, with its source.
+    Return the source of each share, by its mount point inside the sandbox.
     """
     places = {path: host.folder / source.name for path, source in sources.items()}
     for path, place in places.items():
@@ -157,7 +166,7 @@ async def _make_host(
     if roots.is_supplied_etcd(host):
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", _IDLE_ETCD)
     links, visible = programs.supply_programs(own, builds), programs.visible_paths(builds)
-    if made.clock:  # not through variables, which pg_ctlcluster clears
+    if made.clock:  # Preload the clock library through a file, because pg_ctlcluster clears the environment.
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE
         visible += [str(clocks.library()), str(made.folder / clocks.FILE)]
@@ -180,7 +189,10 @@ async def _make_host(
 
 
 def _network(device: str, addresses: Sequence[IPv4Interface], routes: Sequence[str]) -> list[str]:
-    """All subnets are on one link, so that network faults can tell hosts by their hardware addresses."""
+    """Return the ``ip -batch`` commands that configure a host's interface.
+
+    All subnets share one link, so that network faults can identify hosts by their MAC addresses.
+    """
     return [
         f"address flush dev {device}",
         f"link set {device} up",

@@ -1,7 +1,9 @@
-"""Runs initdb once for all labs of an assessment. The launcher in ``versions/patroni_builds.py`` is the host's side.
+"""Caches the output of initdb, so that it runs only once for all labs of an assessment.
 
-Only what initdb wrote is copied. Patroni still bootstraps each lab, with the user's settings and scripts.
-A copy of a later state would change what is tested: Patroni starts a copied primary as a standby, and promotes it.
+The launcher in ``versions/patroni_builds.py`` creates and unpacks the copy on the host.
+
+Only what initdb wrote is copied. Patroni still bootstraps each lab, with the user's settings and scripts. A copy of a
+later state would change what is tested: Patroni starts a copied primary as a standby, and promotes it.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from outlast.systems._start_copy import START_COPY
 
 @contextlib.contextmanager
 def sharing_initdb(root: Path) -> Iterator[None]:
-    """Offer the copy to a host that is about to bootstrap, or keep the one that it makes."""
+    """Give the cached initdb output to a host that is about to bootstrap, or else cache the output that it creates."""
     if (copy := START_COPY.get()) is None:
         yield
         return

@@ -43,10 +43,10 @@ POLL_S: Final = 0.25
 _SERVERS: Final = ("patroni", "postgres", "repmgrd")
 _AWAITS_LEADER: Final = "waiting for leader to bootstrap"
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
-"""They start last, so that their first health check finds the servers."""
+"""The programs that start last, so that their first health check finds the servers running."""
 _CLONE_ATTEMPTS: Final = 5
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
-"""The first commits cannot wait for a synchronous standby."""
+"""An environment variable for first-boot scripts, whose commits must not wait because no standby exists yet."""
 _NEEDS_RESTART: Final = """
 SELECT FROM pg_file_settings JOIN pg_settings USING (name)
 WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
@@ -54,7 +54,7 @@ WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
 _CANNOT_START: Final = re.compile(
     r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|pg_hba|library))'
 )
-"""Patroni would try again for ever."""
+"""Matches the PostgreSQL start-up errors that abort the installation, because Patroni would retry for ever."""
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
@@ -64,7 +64,7 @@ _REFUSED: Final = re.compile(
 
 
 class Installation:
-    """One bring-up. Every step raises ClusterError with the program's own words if the user's cluster fails."""
+    """The first start of a stack's cluster. If a step fails, its ClusterError quotes the program's output or logs."""
 
     def __init__(
         self, cluster: StackCluster, stack: Stack, postgres: PostgresInstall, progress: Progress
@@ -91,7 +91,7 @@ class Installation:
             await stop_polling(steps, failure)
 
     def _explained(self, error: ClusterError) -> ClusterError:
-        """Keep the logs, and add their place and the lab's differences to an error's hint."""
+        """Save the hosts' logs, and add their location and the lab differences to an error's hint."""
         hints = [error.hint] if error.hint else []
         if gaps := described(self._stack.differences):
             hints.append("\n  - ".join(["the cause may be a difference from your files:", *gaps]))
@@ -136,7 +136,10 @@ class Installation:
             self._progress(f"{failure.file}: {failure.yours}: {failure.lab}")
 
     async def _start_primary(self, first: StackHost) -> None:
-        """With Raft, the first node needs the others for a quorum."""
+        """Start the first node, and wait until it is the primary.
+
+        With Raft, start the other nodes too, for a quorum.
+        """
         voters = self._nodes[1:] if uses_raft(self._stack) else []
         marks = [hosts.root_of(self._lab, host.name) / RAFT_VOTER.lstrip("/") for host in voters]
         for mark in marks:
@@ -167,7 +170,10 @@ class Installation:
         await hosts.run_on(self._lab.hosts[host.name], "outlast-install", *waiting, timeout_s=STEP_S)
 
     async def _start_pgpool(self) -> None:
-        """Start one after another, as its manual asks. Its watchdog notices no failure until its life check runs."""
+        """Start the Pgpool-II instances one at a time, as the manual advises, and wait for their life check.
+
+        Pgpool-II's watchdog notices no failure until the life check has started.
+        """
         for pgpool in (services := running(self._stack, "pgpool")):
             await self._start(pgpool.host)
             await asyncio.sleep(len(services) > 1)
@@ -203,7 +209,7 @@ class Installation:
             raise ClusterError(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
 
     async def _create_stanza(self, host: StackHost) -> None:
-        """A cluster runs without its archive, so a failure is only reported."""
+        """Create pgBackRest's stanza. A failure is only reported, because the cluster can run without its archive."""
         if argv := stanza_command(self._stack, host):
             done = await hosts.run_on(self._lab.hosts[host.name], *argv, user="postgres", timeout_s=STEP_S)
             if done.code:
@@ -212,7 +218,10 @@ class Installation:
                 )
 
     async def _reconfigure(self, host: StackHost) -> None:
-        """Give a new Patroni primary what production has changed since its bootstrap. Some of it needs a restart."""
+        """Apply production's live settings and configuration files to a newly bootstrapped Patroni primary.
+
+        If there are any, Patroni is restarted, because some settings need a restart.
+        """
         facts, live = self._cluster.facts["hosts"][host.name], self._stack.live_settings
         if "patroni" not in facts["units"]:
             return
@@ -224,14 +233,20 @@ class Installation:
             await self._wait(self._no_primary, f"{host.name} to restart with its current settings", [host])
 
     async def _pause(self, host: StackHost) -> None:
-        """Turn on production's maintenance mode last, because a paused Patroni creates no standby."""
+        """Pause Patroni if it is paused in production.
+
+        This must follow the cloning, which a paused Patroni does not do.
+        """
         if (live := self._stack.live_settings) and self._patroni.dynamic.is_paused:
             self._progress(f"pausing Patroni, as {live.origin} says")
             config = self._cluster.facts["hosts"][host.name]["config"]
             await self._command(host, live.origin, "patronictl", "-c", config, "pause", "--wait")
 
     async def _restore_files(self, host: StackHost) -> bool:
-        """Put a node's own files into its new directories and reload. Return whether it has any."""
+        """Copy a node's held-back files into its new data and configuration directories, and reload PostgreSQL.
+
+        Return whether the node has any such files.
+        """
         data = self._cluster.facts["hosts"][host.name]["data"]
         patroni = next(
             (service for service in self._services[host.name] if service.program == "patroni"), None
@@ -244,7 +259,10 @@ class Installation:
         return bool(places)
 
     async def _configure_standby(self, host: StackHost) -> bool:
-        """Give a new standby its own files, and restart it if they require that. Return whether it was restarted."""
+        """Copy the user's files to a new standby, and restart it if a setting needs that.
+
+        Return whether it restarted.
+        """
         if not await self._restore_files(host):
             return False
         async with await self._cluster.connect(host.name, timeout_s=STEP_S) as connection:
@@ -268,14 +286,15 @@ class Installation:
             if not (
                 await connection.execute("SELECT FROM pg_database WHERE datname = %s", [spec.database])
             ).rowcount:
-                # The default of PostgreSQL 15 and later writes every page to the WAL as well.
+                # The default strategy of PostgreSQL 15 and later is slower, because it also writes every page to the
+                # WAL.
                 strategy = " STRATEGY FILE_COPY" if connection.info.server_version >= 150000 else ""
                 await connection.execute(sql.SQL("CREATE DATABASE {}{}").format(database, sql.SQL(strategy)))
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
             if self._cluster.facts["manager"] == "patroni":
                 await self._add_pgpool_roles(connection)
             await add_observed_roles(self._cluster, self._stack, host.name)
-            # Otherwise the first base backup waits for a spread checkpoint of the new database, for 90 s.
+            # Checkpoint now. Otherwise the first base backup waits 90 s for a spread checkpoint of the new database.
             await connection.execute("CHECKPOINT")
 
     async def _add_pgpool_roles(self, connection: psycopg.AsyncConnection[Any]) -> None:
@@ -301,7 +320,7 @@ class Installation:
         )
 
     def _require_founder(self, first: StackHost) -> None:
-        """Raise ClusterError if the first Patroni would wait for ever."""
+        """Raise ClusterError if the first node's Patroni cannot bootstrap the cluster, and would wait for ever."""
         member = self._patroni.members.get(first.name)
         if member and not member.can_bootstrap and _AWAITS_LEADER in self._logs.text(first, "patroni"):
             raise ClusterError(
@@ -310,13 +329,17 @@ class Installation:
             )
 
     async def _is_bootstrapped(self) -> bool:
-        """Return whether Patroni has taken the leader key. That follows post_bootstrap and the key ``config``."""
+        """Return whether Patroni has taken the leader key.
+
+        Patroni does that after it has run post_bootstrap and written the key ``config`` to the DCS.
+        """
         first = self._nodes[0]
         if "patroni" not in self._cluster.facts["hosts"][first.name]["units"]:
             return True
         if _BOOTSTRAPPED.search(self._logs.text(first, "patroni")):
             return True
-        # Its log level may hide those lines, but each call of patronictl takes a second of CPU time.
+        # Patroni's log level may hide those lines, so ask patronictl too. Do that rarely: each call takes a second of
+        # CPU time.
         self._ask_leader_at_s = min(self._ask_leader_at_s, time.monotonic() + _ASK_DCS_EVERY_S)
         if time.monotonic() < self._ask_leader_at_s:
             return False
@@ -335,7 +358,7 @@ class Installation:
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
-        # Patroni takes two loops to choose a standby. Until then, one server tells enough.
+        # Patroni takes two loops to choose a synchronous standby. Until then, it is enough to poll the primary.
         if awaits_sync and (first := (await cluster.sighting(cluster.spec.nodes[0])).survey):
             states = [standby.sync for standby in first.standbys if standby.state == "streaming"]
             if states == ["async"] * (len(self._nodes) - 1):
@@ -345,7 +368,10 @@ class Installation:
         return view.missing or _NO_SYNC * awaits_sync or await self._unrecorded_sync()
 
     async def _unrecorded_sync(self) -> str:
-        """Patroni promotes only a standby that the DCS names, which may be one loop after PostgreSQL does."""
+        """Return a message if the DCS does not list a synchronous standby yet, or else "".
+
+        Patroni promotes only a standby that the DCS lists, and the DCS may lag one loop behind PostgreSQL.
+        """
         if (
             len(self._nodes) == 1
             or not self._patroni.dynamic.is_synchronous
@@ -355,7 +381,7 @@ class Installation:
         log = self._logs.text(self._nodes[0], "patroni")
         if re.search(r"Synchronous standby status assigned to \[?'?\w", log):
             return ""
-        # Each call of patronictl takes a second of CPU time, so the log gets two loops to show the assignment.
+        # Watch the log for two loops before asking patronictl, because each call takes a second of CPU time.
         loop_s = self._patroni.dynamic.timing["loop_wait"]
         self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + scaled(2 * loop_s))
         is_pending = "Assigning synchronous standby status" in log and time.monotonic() < self._ask_dcs_at_s
@@ -365,7 +391,10 @@ class Installation:
         return "the DCS names no synchronous standby" if is_pending else ""
 
     async def _no_entry(self) -> str:
-        """A proxy that has just started takes every server for healthy, so several connections in a row must work."""
+        """Try writes through the entry point, and return the error, or "" if they succeed.
+
+        Several connections in a row must work, because a proxy that has just started treats every server as healthy.
+        """
         client, dsn = self._lab.hosts[CLIENT_HOST], self._cluster.routes()[0].dsn
         write = ["-c", "CREATE TEMP TABLE outlast_probe () ON COMMIT DROP"]
         reconnect = ["-c", r"\connect"]
@@ -408,7 +437,8 @@ class Installation:
                 for service in (
                     service for service in self._services[host.name] if service.unit.name in failed
                 ):
-                    await asyncio.sleep(2 * FOLLOW_S)  # its log file is read with a delay
+                    # Wait until the service's last log lines have been forwarded.
+                    await asyncio.sleep(2 * FOLLOW_S)
                     raise ClusterError(self._logs.failure_of(service))
                 if _CANNOT_START.search(self._logs.text(host, "postgresql")):
                     raise ClusterError(f"PostgreSQL cannot start on {host.name}:{self._postgres_log(host)}")

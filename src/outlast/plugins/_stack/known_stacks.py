@@ -1,4 +1,7 @@
-"""The stacks that this process has read or received. Reading one is slow, and a Dask worker lacks its files."""
+"""Caches the stacks that this process has read or received.
+
+Reading a stack is slow, and a Dask worker does not have the user's files.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _KEPT_MAX: Final = 32
 @with_config(ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"))
 @dataclass(frozen=True, slots=True)
 class KnownStack:
-    """A stack, and the keys of the cluster file that stands for it."""
+    """A cached stack, with the content of the equivalent cluster file in `document`."""
 
     stack: Stack
     document: dict[str, Any]
@@ -32,7 +35,7 @@ _known: dict[str, tuple[KnownStack, dict[str, object]]] = {}
 
 
 def remember(known: KnownStack, *, watches_files: bool = True) -> None:
-    """Keep a copy of a stack until one of its files changes."""
+    """Cache a copy of a stack. With `watches_files`, also record its files' state, so that `recall` notices changes."""
     stack, section = known.stack, known.document["stack"]
     files = [
         stack.live_settings,
@@ -50,7 +53,10 @@ def remember(known: KnownStack, *, watches_files: bool = True) -> None:
 def recall(
     paths: Sequence[str], patch: Mapping[str, str], cluster: str | None, *, digest: str = ""
 ) -> KnownStack | None:
-    """Return a copy of what was last read from some files, if it has the digest or they have not changed."""
+    """Return a copy of the stack cached for `paths`, or None.
+
+    The cached stack is returned only if its digest is `digest`, or if its files are unchanged.
+    """
     known, stamps = _known.get(_key(paths, patch, cluster), (None, {}))
     is_wanted = known is not None and known.document["stack"]["digest"] == digest
     return (
@@ -64,12 +70,12 @@ def stack_adapter() -> TypeAdapter[KnownStack]:
 
 
 def packed(known: KnownStack) -> bytes:
-    """Return a stack for ``receive``. It holds the passwords in the files."""
+    """Serialise a stack for ``receive``. The result contains the passwords from the user's files."""
     return stack_adapter().dump_json(known)
 
 
 def receive(file: Path) -> None:
-    """Use a packed stack in place of the files that it was read from. Raises ConfigError."""
+    """Load a stack that ``packed`` serialised, and use it instead of the original files. Raises ConfigError."""
     try:
         remember(stack_adapter().validate_json(file.read_bytes()), watches_files=False)
     except (OSError, ValueError, KeyError):

@@ -1,4 +1,4 @@
-"""What the rules for causes need to know about the hosts of a stack that has run."""
+"""Describes a stack's hosts for the rules that explain why a run failed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _PROXIES: Final = {"haproxy": "HAProxy", "pgpool": "Pgpool-II", "pgbouncer": "Pg
 
 
 def layout_of(facts: StackFacts) -> dict[str, str]:
-    """Return the values of ``System._layout``."""
+    """Return the result of ``System._layout``: each host's member name, and the clients' single entry point, if any."""
     layout = {f"member.{name}": host["member"] for name, host in facts["hosts"].items()}
     if entry := _lone_entry(facts):
         layout["entry.host"], layout["entry.program"] = entry

@@ -24,13 +24,17 @@ _MENTION: Final = re.compile("|".join(_NAMES), re.IGNORECASE)
 _EMBEDDED: Final = re.compile(
     rf"""\b({"|".join(_NAMES)})["']?\s*[:=\s]\s*["']?([\w.]+(?:\s*[kMGT]?B\b)?)""", re.IGNORECASE
 )
-"""A parameter inside other text, such as a unit's command line."""
+"""Matches a memory parameter inside other text, such as a unit's command line."""
 _BLOCKS_PER_MB: Final = 128
 _SHARE_MIN_MB: Final = 128
 
 
 def fit_memory(stack: Stack, file: HostFile) -> HostFile:
-    """Return a file whose settings fit this machine. All hosts' buffers together get a quarter of its memory."""
+    """Return a file with its memory settings lowered to fit this machine.
+
+    The hosts share a quarter of the machine's memory. Each buffer setting is capped at a host's share, which is at
+    least 128 MB.
+    """
     text = file.content.decode(errors="surrogateescape")
     if text.startswith("#!") or not _MENTION.search(text):
         return file
@@ -56,13 +60,13 @@ def fit_memory(stack: Stack, file: HostFile) -> HostFile:
 
 
 def _parameters(source: Source) -> list[FileSetting]:
-    """Return the parameters that concern memory. If no parser finds one, they may be inside another value."""
+    """Return a file's memory parameters. If the parsers find none, fall back to a search of the raw text."""
     parsed = [at for at in _parsed_settings(source) if str(at.path[-1]).lower() in _NAMES]
     return parsed or list(_embedded_parameters(source))
 
 
 def _parsed_settings(source: Source) -> list[FileSetting]:
-    """Return the settings that count in a file that has the form of postgresql.conf or is YAML."""
+    """Return the effective settings of a file in postgresql.conf or YAML format."""
     if is_conf(source.text):
         by_name = {line.name: line for line in parse_conf(source.text)}
         return [

@@ -1,4 +1,4 @@
-"""Names the templates, roles and charts in a refusal or a review, with a command that works for those files."""
+"""Suggests a command that works when the user passes templates, Ansible roles or Helm charts."""
 
 from __future__ import annotations
 
@@ -28,21 +28,24 @@ from outlast.plugins.postgres.importers._other_files import format_of
 _STEPS_MAX: Final = 3
 _PASS_THEM: Final = "pass all files of the cluster, including patroni.yml, repmgr.conf or pgpool.conf"
 _TOOL_SUFFIXES: Final = (".nix", ".pp", ".sls", ".tf")
-"""Source code that shows which tool renders a template."""
+"""The suffixes of Nix, Puppet, Salt and Terraform code. Such a file shows which tool renders a template."""
 _PARTS: Final = ("playbook", "tasks", "inventory", "variables", "template", "script", "dockerfile", "chart")
-"""The roles of files that mean something only together with the rest of their project."""
+"""The kinds of file that make sense only together with the rest of their project."""
 _INNER_DIRECTORIES: Final = ("templates", "tasks", "defaults", "vars", "group_vars", "host_vars", "playbooks")
 
 
 def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
-    """Return what deploys a cluster among the files that the review leaves out, apart from samples and backups."""
+    """Return deployment code, such as a playbook or a template, among the files that the review skips, or None.
+
+    Samples and backups are ignored.
+    """
     clusters = [found.strays, *(cluster.loose for cluster in found.clusters if cluster.loose)]
     used = {file.path for cluster in clusters for file in (*cluster.files, *cluster.unreadable)}
     used |= found.manifests.files
     rest = [
         Path(file.path)
         for file in candidate_files(found.listing.loose)
-        # The other names are those of a template's rendered file.
+        # Skip a template if its rendered file was reviewed.
         if file.is_regular
         and used.isdisjoint((file.path, file.path.rpartition(".")[0], *rendered_paths(file.path)))
     ]
@@ -51,13 +54,14 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
         for file in found.listing.loose
         if file.is_regular and file.name.endswith(_TOOL_SUFFIXES)
     ]
-    # A playbook that only copies the reviewed files hides nothing.
+    # If a cluster was reviewed, report only code that has settings of its own. A playbook may just copy the reviewed
+    # files.
     is_reviewed = bool(found.clusters or found.manifests.clusters)
     return next((item for item in describe_deployments(rest) if item.holds_settings or not is_reviewed), None)
 
 
 def instead_of_translating(sources: Sequence[str]) -> str:
-    """Return how to test what a deployer among the sources really builds, or "" if there is none."""
+    """Return advice on testing the cluster that a deployment tool in `sources` really builds, or ""."""
     for file in filter(os.path.isfile, sources):
         if step := as_deployed_step(format_of(file) or "", Path(file)):
             return f"{file} is only translated; {step}"
@@ -69,13 +73,13 @@ def instead_of_translating(sources: Sequence[str]) -> str:
 
 
 def nothing_to_review(sources: Sequence[str]) -> ConfigError:
-    """Return the refusal of files and directories that hold no configuration of a cluster manager."""
+    """Return the error for files and directories that hold no configuration of a cluster manager."""
     return _refusal(sources, _described(sources))
 
 
 @contextmanager
 def naming_next_steps(sources: Sequence[str], *, is_translating: bool) -> Iterator[None]:
-    """Apply ``with_next_steps`` to a ConfigError of the with block."""
+    """Pass any ConfigError that the ``with`` block raises through ``with_next_steps``."""
     try:
         yield
     except ConfigError as error:
@@ -83,10 +87,9 @@ def naming_next_steps(sources: Sequence[str], *, is_translating: bool) -> Iterat
 
 
 def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
-    """Return an error that says what the sources are and what to run instead, or else the given one.
+    """Return an error that says what kind of files `sources` are and what to run instead, or else `error` itself.
 
-    Args:
-        is_translating: Whether an import raised the error. What an importer says about its own file is kept.
+    `is_translating` is true if an importer raised the error. An importer's message about its own file is kept.
     """
     if not _is_about_files(error, sources):
         return error
@@ -98,14 +101,14 @@ def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translatin
 
 
 def _is_about_files(error: ConfigError, sources: Sequence[str]) -> bool:
-    """Return False for an error in an option, a preset or a directory of hosts."""
+    """Return whether an error is about the user's files, and not an option, a preset or a directory of hosts."""
     if not all(map(os.path.exists, (*sources, error.file or ""))) or (error.key or "").startswith("--"):
         return False
     return not has_hosts(sources[0])
 
 
 def _for_other_files(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
-    """Return the refusal of sources without a manager's own files."""
+    """Return the error to report for sources that hold no configuration file of a cluster manager."""
     found, file = _described(sources), error.file or ""
     is_directory = Path(file).is_dir() and Path(file) in map(Path, sources)
     if not found[0].is_deployment and not is_directory:
@@ -119,7 +122,7 @@ def _for_other_files(error: ConfigError, sources: Sequence[str], *, is_translati
 
 
 def _instead_of_running(sources: Sequence[str]) -> str:
-    """Return what works for a manager's own files that a lab cannot run as written."""
+    """Return the command to suggest when a manager's configuration files cannot run as written."""
     paths = [Path(source) for source in sources]
     words = " ".join(map(argument, paths))
     if translation_step(*paths):
@@ -128,11 +131,14 @@ def _instead_of_running(sources: Sequence[str]) -> str:
 
 
 def _described(sources: Sequence[str]) -> list[Unreviewable]:
-    """Describe the sources. A part of a project, such as a role's template, stands for the project."""
+    """Describe what kind of files the sources are.
+
+    For a part of a project, such as a template, describe the project.
+    """
     paths = [Path(source) for source in sources]
     files = [path for path in paths if not path.is_dir()]
     found = describe([*files, *(file for path in paths if path.is_dir() for file in _files_in(path))])
-    # A Compose file that only builds its images shows its cluster in the Dockerfiles and scripts beside it.
+    # If a Compose file does not describe a cluster itself, the Dockerfiles and scripts beside it may.
     parts = read_repository(files).of(*_PARTS, *(() if found[0].is_deployment else ("compose",)))
     if not parts or len(files) < len(paths):
         return found
@@ -142,7 +148,7 @@ def _described(sources: Sequence[str]) -> list[Unreviewable]:
         item for item in around if item.kind in ("ansible", "helm", "compose") or not found[0].is_deployment
     ]
     if parts[0].role == "inventory" and found[0].is_deployment:
-        return own or found  # another inventory would name other hosts
+        return own or found  # keep the user's inventory, because another one would name other hosts
     return own or [item for item in whole if item.is_deployment] or found
 
 
@@ -154,7 +160,7 @@ def _project_of(file: Path) -> Path:
 
 
 def _files_in(directory: Path) -> list[Path]:
-    """Return the regular files, so that no link leads out of the directory."""
+    """Return the regular files in a directory. Symlinks are skipped, because they could lead out of it."""
     try:
         return [Path(file.path) for file in list_files([str(directory)]).loose if file.is_regular]
     except ConfigError:

@@ -22,13 +22,14 @@ COLLECT_AGAIN: Final = " Then collect again."
 def _problems(stack: Stack) -> list[FactProblem]:
     if stack.observed is None:
         return []
-    from outlast.plugins._deployment.facts.checks import problems_of  # here: it loads the review
+    # Imported here, because it loads the whole review.
+    from outlast.plugins._deployment.facts.checks import problems_of
 
     return problems_of(stack.observed.hosts)
 
 
 def review_facts(stack: Stack) -> Iterator[ReviewItem]:
-    """Yield what was wrong on the hosts. Editing the copied files does not change that."""
+    """Yield review findings for the problems observed on the real hosts. Editing the copied files cannot fix these."""
     for problem in _problems(stack):
         yield ReviewItem(
             file=str(Path(stack.origin, FACTS_FILE)),
@@ -51,7 +52,7 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
 
 
 def correction_steps(stack: Stack) -> list[str]:
-    """Return a step for each error on the hosts. A fix may restart or promote a node, so these must come first."""
+    """Return a step for each error on the real hosts. These precede a fix, which may restart or promote a node."""
     return [
         f"First correct this, because the later steps assume healthy hosts: {problem.text('summary')}. "
         f"{problem.text('correction')}"
@@ -61,9 +62,10 @@ def correction_steps(stack: Stack) -> list[str]:
 
 
 def note_errors(stack: Stack) -> None:
-    """Keep every drill from passing while the hosts have an error.
+    """Record each error on the real hosts as a decisive lab difference, so that no drill can pass.
 
-    Even an error that the lab reproduces may not show, such as when the lab chooses another synchronous standby.
+    Even an error that the lab reproduces may have no effect there, for example if the lab chooses another synchronous
+    standby.
     """
     for problem in (problem for problem in _problems(stack) if problem.is_error):
         stack.differ(
@@ -72,7 +74,7 @@ def note_errors(stack: Stack) -> None:
 
 
 def with_watchdog_warning(remedy: Remedy, stack: Stack) -> Remedy:
-    """Return a remedy whose cost names the hosts that lack the watchdog which it requires."""
+    """Return the remedy, with a warning added to its cost if it needs a watchdog that some hosts lack."""
     hosts = stack.observed.hosts if stack.observed and remedy.settings.get("watchdog") else ()
     lacking = [host.name for host in hosts if host.watchdog and host.watchdog.problem]
     if not lacking:
@@ -85,7 +87,7 @@ def with_watchdog_warning(remedy: Remedy, stack: Stack) -> Remedy:
 
 
 def withhold_programs(stack: Stack) -> None:
-    """Make the programs that a service could not run fail in the lab too."""
+    """Make a program non-executable in the lab if a service was not able to run it on the real host."""
     for host in stack.hosts:
         observed = stack.observed.host(host.name) if stack.observed else None
         if not observed:
@@ -126,7 +128,7 @@ def role_settings(stack: Stack) -> list[RoleSetting]:
 
 
 def application_roles(stack: Stack) -> list[str]:
-    """Return the roles that the workload could stand for. One with its own synchronous_commit comes first."""
+    """Return the production roles that the workload could use. Roles that weaken synchronous_commit come first."""
     if (server := _primary(stack)) is None:
         return []
     weakened = [

@@ -1,4 +1,4 @@
-"""Gives a new lab's database what production's has: the settings of its roles, and PgBouncer's ``auth_query``."""
+"""Recreates production's role settings and PgBouncer's ``auth_query`` in a new lab's database."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _APPLIED: Final = (
     "tcp_keepalives_interval",
     "tcp_keepalives_count",
 )
-"""The settings that bear on a failover. Others, such as search_path, are made for another application."""
+"""The role settings that are copied to the lab, because they affect a failover.
+
+Other settings, such as search_path, are specific to the user's application.
+"""
 _DEFINITION: Final = """
 SELECT pg_get_functiondef(pg_proc.oid) FROM pg_proc JOIN pg_namespace ON pg_namespace.oid = pronamespace
 WHERE nspname = %s AND proname = %s
@@ -36,7 +39,10 @@ WHERE nspname = %s AND proname = %s
 
 
 async def add_observed_roles(cluster: StackCluster, stack: Stack, node: str) -> None:
-    """Run on the primary, once the workload's role and database exist. Raises ClusterError or psycopg.Error."""
+    """Apply production's role settings, and set up ``auth_query``. Raises ClusterError or psycopg.Error.
+
+    `node` must be the primary, and the workload's role and database must already exist.
+    """
     spec = cluster.spec
     settings = [
         setting
@@ -80,7 +86,7 @@ async def _add_auth_query(cluster: StackCluster, stack: Stack, node: str) -> Non
 
 
 async def _auth_function(cluster: StackCluster, stack: Stack, node: str) -> AuthFunction | None:
-    """Return the function that ``collect`` saw, or that the user's script has created in any database."""
+    """Return the ``auth_query`` function that ``collect`` observed, or that a user's script created in any database."""
     observed = [host.auth_function for host in stack.observed.hosts] if stack.observed else []
     if function := next(filter(None, observed), None):
         return function

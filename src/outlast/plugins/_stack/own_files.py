@@ -1,4 +1,4 @@
-"""Finds the programs' own files among the arguments of ``outlast assess``, and reviews them."""
+"""Finds configuration files such as patroni.yml among the arguments of ``outlast assess``, and reviews them."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ RUN_AS_WRITTEN: Final = (
 def review_of(
     sources: Sequence[str], ignore: Sequence[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews | None:
-    """Return the review of the programs' own files and of manifests, or None if there are none. Raises ConfigError."""
+    """Return the review of the configuration files and operator manifests in `sources`. Raises ConfigError.
+
+    Return None if there are no such files.
+    """
     if len(sources) == 1 and (document := document_with_files(sources[0])):
         return _review_of_listed(document, ignore, cluster)
     found = own_files(sources)
@@ -49,7 +52,8 @@ def review_of(
         return None
     review = review_found(found, ignore, cluster, rto_s)
     has_only_templates = not review.clusters and any(item.rule == "not-rendered" for item in review.items)
-    # A stray file among templates must not make the whole repository look reviewed.
+    # Return no review if there are templates, but no cluster and no error. Otherwise one stray file would make the
+    # whole repository look reviewed.
     return None if has_only_templates and all(item.severity != "error" for item in review.items) else review
 
 
@@ -92,7 +96,7 @@ def review_for_lab(
 
 
 def require_lab_for(sources: Sequence[str], cluster: str | None) -> None:
-    """Raise ConfigError if the sources have only clusters of CloudNativePG, which no lab can stand in for."""
+    """Raise ConfigError if the sources have only CloudNativePG clusters, because no local lab can run those."""
     found = own_files(sources)
     if found is None or found.clusters:
         return
@@ -114,7 +118,10 @@ def _are_cloudnative(clusters: Sequence[OperatedCluster]) -> bool:
 
 
 def own_files(sources: Sequence[str]) -> UserClusters | None:
-    """Return what some files hold, or None if the sources are not just the programs' own files."""
+    """Return the clusters in `sources`.
+
+    Return None if a source is a preset, an attached cluster or a missing path, or if the only source is a cluster file.
+    """
     if any(source in PRESETS or attached_by(source) or not os.path.lexists(source) for source in sources):
         return None
     if len(sources) == 1 and is_cluster_file(sources[0]):
@@ -123,7 +130,7 @@ def own_files(sources: Sequence[str]) -> UserClusters | None:
 
 
 def chosen_cluster(found: UserClusters, name: str | None, *, translate: bool) -> UserCluster | None:
-    """Return the cluster for a lab, or None if only a translation can find it. Raises ConfigError."""
+    """Return the cluster to run in a lab, or None if the files must be translated to find it. Raises ConfigError."""
     if not found.clusters:
         return None
     if name is not None and not found.named(name) and (translate or named_deployment(found)):

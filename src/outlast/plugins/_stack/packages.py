@@ -1,4 +1,7 @@
-"""Unpacks programs into the cache without root. Sealed hosts see every ``programs/NAME/usr`` over ``/usr``."""
+"""Unpacks programs into the cache without root privileges.
+
+Sealed hosts see each ``programs/NAME/usr`` directory of the cache as an overlay on ``/usr``.
+"""
 
 from __future__ import annotations
 
@@ -83,7 +86,7 @@ async def _from_debian(name: str, staging: Path) -> None:
 
 
 def _merge(unpacked: Path, usr: Path) -> None:
-    """Move the packages' programs and libraries below usr."""
+    """Move the unpacked packages' programs and libraries into the directory `usr`."""
     for top in ("usr", "bin", "sbin", "lib", "lib64"):
         if (unpacked / top).is_symlink():
             continue
@@ -94,8 +97,10 @@ def _merge(unpacked: Path, usr: Path) -> None:
                 continue
             target.parent.mkdir(parents=True, exist_ok=True)
             if link.startswith("/etc/") and (unpacked / link[1:]).is_file():
-                shutil.copy(unpacked / link[1:], target)  # a host has its own /etc
+                # Copy the link's target, because a host has its own /etc.
+                shutil.copy(unpacked / link[1:], target)
             elif not (link and target.exists()):  # /bin/ip and /usr/bin/ip may be a file and a link to it
                 path.replace(target)
-    if java := max(usr.glob("lib/jvm/*/bin/java"), default=None):  # normally linked by the package's script
+    # The package's install script would create this link.
+    if java := max(usr.glob("lib/jvm/*/bin/java"), default=None):
         (usr / "bin/java").symlink_to(".." / java.relative_to(usr))

@@ -1,4 +1,4 @@
-"""The passwords of the roles that the lab creates: those in the files, or else a random one."""
+"""Finds the passwords of the roles that the lab creates in the user's files, or else generates one."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from outlast.plugins._deployment.services import running
 from outlast.plugins._stack.facts import logins
 
 RANDOM_PASSWORD: Final = "@OUTLAST_RANDOM@"
-"""A placeholder in supplied and saved files, so that they read the same every time."""
+"""A placeholder for a generated password. It keeps the content of generated and saved files reproducible."""
 
 
 def fill_passwords(stack: Stack) -> None:
-    """Replace the placeholder with a new password, for one lab."""
+    """Replace `RANDOM_PASSWORD` in all of a stack's files with one new random password."""
     placeholder, password = RANDOM_PASSWORD.encode(), secrets.token_hex(16).encode()
     for host in stack.hosts:
         for path, file in host.files.items():
@@ -25,7 +25,7 @@ def fill_passwords(stack: Stack) -> None:
 
 
 def password_of(stack: Stack, user: str) -> str:
-    """Return a role's password as some file states it, or its MD5 hash, or else the placeholder."""
+    """Return a role's password or its MD5 hash from the user's files, or else `RANDOM_PASSWORD`."""
     name = re.escape(user)
     places = (
         ("*pgpass", rf"^(?!#)(?:[^:\n]*:){{3}}(?:{name}|\*):([^\r\n]+)"),

@@ -17,7 +17,10 @@ _HUNK_LINE: Final = re.compile(rb"([-+ ])(.*)(?:\n\\ .*\n|(\n))")
 
 
 def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileSnapshot:
-    """Return the files, by path, with their diffs applied. base: replaces files on disk. Raises ConfigError."""
+    """Apply diffs, given by path, and return the patched files. Raises ConfigError.
+
+    If `base` has a file, the diff applies to that content instead of the file on disk.
+    """
     snapshot = FileSnapshot()
     for file, diff in diffs.items():
         try:
@@ -40,12 +43,12 @@ def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileS
 
 
 def created_files(snapshot: FileSnapshot | None) -> dict[str, bytes]:
-    """Return the files that only a patch has, by their real paths."""
+    """Return the content of the files that a patch creates and that do not exist on disk, by real path."""
     contents = snapshot.contents if snapshot else {}
     return {path: content for path, content in contents.items() if not os.path.lexists(path)}
 
 
 def relative_name(file: str) -> str:
-    """Return a file's path from the working directory if it is inside that, as reports show it."""
+    """Return a path as reports show it: relative to the working directory if it is below it, or else unchanged."""
     path = Path(file)
     return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)

@@ -1,4 +1,7 @@
-"""Holds back what would keep Patroni from building a node: files in directories that must be new, and other units."""
+"""Holds back the files and units that would keep Patroni from bootstrapping or cloning a node.
+
+These are the user's files in directories that must start empty, and other units that start PostgreSQL.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from outlast.plugins._stack.roots import included_directories
 from outlast.sdk import UnavailableError
 
 CONFIG_FILES: Final = "/etc/outlast/config-files"
-"""Holds the user's files of ``config_dir`` that Patroni's bootstrap would change or refuse, until it is over."""
+"""The directory that keeps the user's ``config_dir`` files during the bootstrap, which would change or reject them."""
 _CREATED: Final = (
     "postgresql.base.conf",
     "pg_hba.conf",
@@ -28,10 +31,14 @@ _DEBIAN_TOOLS: Final = re.compile(r"\bpg_(?:create|drop|ctl)cluster\b")
 
 
 def hold_back(stack: Stack) -> None:
-    """Set Patroni's files aside. A unit that starts PostgreSQL beside Patroni waits for a reboot."""
+    """Move aside the files that would block Patroni's bootstrap.
+
+    Separate PostgreSQL units start only after a reboot.
+    """
     for patroni in running(stack, "patroni"):
         host = patroni.host
-        if stack.live_settings:  # they name certificates and directories that the host needs
+        # The live settings name certificates and directories that the host needs, so give it a copy.
+        if stack.live_settings:
             host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
         list_units(
             host,
@@ -48,7 +55,8 @@ def hold_back(stack: Stack) -> None:
         if "pg_createcluster" in statements(host):
             _set_configuration_aside(host, config_directory(patroni))
         elif rules := host.files.get(f"{config_directory(patroni)}/pg_hba.conf"):
-            host.files[f"{CONFIG_FILES}/pg_hba.conf"] = rules  # to undo what bootstrap.pg_hba appends
+            # Keep a copy, to undo what bootstrap.pg_hba appends.
+            host.files[f"{CONFIG_FILES}/pg_hba.conf"] = rules
 
 
 def config_directory(patroni: HostService) -> str:
@@ -57,9 +65,9 @@ def config_directory(patroni: HostService) -> str:
 
 
 def _set_configuration_aside(host: StackHost, directory: str) -> None:
-    """Remove the files that pg_createcluster writes. It refuses to replace them."""
+    """Move aside the files that pg_createcluster writes, because it refuses to overwrite them."""
     host.supply("/etc/postgresql-common/createcluster.conf", "add_include_dir = 'conf.d'\n")
-    # Patroni renames the postgresql.conf that it finds, and writes its own.
+    # Keep the user's postgresql.conf as postgresql.base.conf, which is what Patroni would rename it to.
     main = host.files.pop(f"{directory}/postgresql.conf", None)
     if main and "postgresql.base.conf" not in main.text:
         host.files.setdefault(f"{directory}/postgresql.base.conf", main)

@@ -23,7 +23,7 @@ _OF_THE_WRITE_PORT: Final = ("host", "hostaddr", "port", "target_session_attrs")
 
 
 def probed_ports(cluster: Cluster, entry_dsn: str) -> dict[str, ReadPort]:
-    """Return each read port. Its probe logs in as the clients do at the entry point, ``entry_dsn``."""
+    """Return a probe for each read port, by description. A probe logs in with the options of `entry_dsn`."""
     facts = facts_of(cluster.spec)
     login = {
         key: value for key, value in conninfo_to_dict(entry_dsn).items() if key not in _OF_THE_WRITE_PORT
@@ -38,7 +38,10 @@ def probed_ports(cluster: Cluster, entry_dsn: str) -> dict[str, ReadPort]:
 
 
 async def _read(cluster: Cluster, dsn: str, drops_primary_s: float = 0) -> str:
-    """Return the error, or "". If only the primary answers, HAProxy may not have seen its promotion yet."""
+    """Query a read port, and return the error, or "" if it works.
+
+    If only the primary answers, wait `drops_primary_s` and try again: HAProxy may not have noticed the promotion yet.
+    """
     client, build = cluster.lab.hosts[CLIENT_HOST], lab_build(cluster.lab)
     if build is None:
         raise ClusterError("the lab's psql is no longer installed")

@@ -1,4 +1,4 @@
-"""Reads the user's files as a stack, and describes that as a cluster."""
+"""Reads the user's files into a stack, and builds the ClusterSpec that describes it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from outlast.plugins._stack.used_files import mark_unread_files
 from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
-"""For the lab's bridge, so that it takes no address of the user's."""
+"""The subnet of the lab's bridge. It is link-local, so that it does not collide with the user's addresses."""
 _OLDEST_VERSION: Final = 12
 _NOT_SHOWN: Final = (
     "the lab cannot show mistakes in file ownership, sudo rules, SSH keys, certificates or firewalls"
@@ -45,14 +45,14 @@ _NOT_SHOWN: Final = (
 
 
 def stack_of(spec: ClusterSpec) -> Stack:
-    """Return a cluster's hosts as they were when it was read. Raises ConfigError."""
+    """Return a cluster's stack as it was first read, if that is still cached, or else read it. Raises ConfigError."""
     section = facts_of(spec)
     known = recall(section["files"], section["patch"], section.get("cluster"), digest=section["digest"])
     return (known or known_stack(spec)).stack
 
 
 def known_stack(spec: ClusterSpec) -> KnownStack:
-    """Return what a cluster's files hold now. Raises ConfigError."""
+    """Return a cluster's stack as its files are now, reading them again if they have changed. Raises ConfigError."""
     section = facts_of(spec)
     paths, patch, cluster = section["files"], section["patch"], section.get("cluster")
     return recall(paths, patch, cluster) or _read(paths, patch, cluster)
@@ -61,10 +61,12 @@ def known_stack(spec: ClusterSpec) -> KnownStack:
 def read_stack(
     paths: Sequence[str], patch: Mapping[str, str] | None = None, cluster: str | None = None
 ) -> Stack:
-    """Return the hosts of the only cluster in some files, or of the named one. Raises ConfigError.
+    """Return the stack of the cluster in `paths`, prepared to run in a lab. Raises ConfigError.
 
     Args:
+        paths: The user's files and directories.
         patch: The diffs to apply, by file.
+        cluster: The name of the cluster. It is needed only if the files describe several.
     """
     chosen = find_clusters(paths).chosen(cluster)
     with patched(patch or {}).active():
@@ -108,7 +110,7 @@ def read_stack(
 
 
 def _start_with_founder(stack: Stack) -> None:
-    """Make a node that can create the cluster the first, because Patroni on any other waits for a leader."""
+    """Move a node that can bootstrap the cluster to the front, because any other Patroni would wait for a leader."""
     members = Deployment(stack).patroni.members
     nodes = [host for host in stack.hosts if host.name in members]
     founder = next((host for host in nodes if members[host.name].can_bootstrap), None)
@@ -123,7 +125,11 @@ def _start_with_founder(stack: Stack) -> None:
 
 
 def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:
-    """Files that require the device imply it, unless they say which hosts have one. The steps of a fix add it."""
+    """Give a watchdog device to each host whose Patroni requires one.
+
+    No device is added if the user's files or the collected facts show which hosts have one, unless `patch` is a fix
+    that turns the watchdog on. The steps of such a fix install the device.
+    """
     is_stated = stack.observed or any(
         path in host.files for host in stack.hosts for path in ("/dev/watchdog", COLLECTED_PRESET)
     )
@@ -168,7 +174,7 @@ def _note_virtual_addresses(stack: Stack) -> None:
 
 
 def clusters_in(document: Document) -> tuple[ClusterSpec]:
-    """Return the cluster of a file with the key ``files``. Its paths start at that file's directory."""
+    """Return the cluster of a cluster file that has the key ``files``. Those paths are relative to the cluster file."""
     sources, cluster = listed_files(document)
     stated = {key: value for key, value in document.data.items() if key != "files"}
     own = stated.get("stack")
@@ -182,7 +188,7 @@ def clusters_in(document: Document) -> tuple[ClusterSpec]:
 def describe(
     paths: Sequence[str], patch: Mapping[str, str] | None = None, cluster: str | None = None
 ) -> dict[str, Any]:
-    """Return the keys of the cluster file that stands for some files. The arguments are those of ``read_stack``."""
+    """Return the content of the cluster file that describes the files in `paths`. See ``read_stack`` for arguments."""
     return _read(paths, patch, cluster).document
 
 

@@ -1,4 +1,4 @@
-"""Under repmgr and Pgpool-II, a stopped server stays stopped until an operator brings it back."""
+"""Detects the nodes that an operator must rejoin. repmgr and Pgpool-II do not restart a stopped server."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
 
 
 async def awaits_operator(cluster: Cluster, node: str) -> bool:
-    """Return whether a node's PostgreSQL is down, and nothing in its files is meant to start it."""
+    """Return whether a node's PostgreSQL is down and only an operator may start it.
+
+    This is so without Patroni, if the server's unit does not start at boot, or if the node is a replaced primary.
+    """
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
     if "postgres" not in units or "patroni" in units or not host.is_on:
         return False

@@ -1,4 +1,4 @@
-"""A service that ran on a host before a fault must run again once that host has booted."""
+"""Checks that the services that ran on a host before a fault run again after the host has rebooted."""
 
 from __future__ import annotations
 
@@ -14,11 +14,12 @@ _NOTE: Final = "expected-services.json"
 
 
 class _Expected(TypedDict):
-    """What ran on a host before a fault.
+    """The programs that ran on a host before a fault.
 
     Attributes:
-        boot: The number of the boot in which they ran.
-        if_replaced: The programs that must run if it was the primary and another node has become that.
+        boot: The number of the boot in which the programs ran.
+        programs: The programs that must run again if the host is the primary after its reboot.
+        if_replaced: The programs that must run again if the host is not the primary then.
     """
 
     boot: int
@@ -27,7 +28,7 @@ class _Expected(TypedDict):
 
 
 async def note_running(control: HostControl, targets: Collection[str]) -> None:
-    """Note what runs on a fault's targets. What a host still owes from an earlier boot stays due."""
+    """Record which programs run on a fault's targets. An unverified record from an earlier boot is kept instead."""
     hosts = control.facts["hosts"]
     running = {host: await _running(control, host) for host in hosts}
     for host in hosts.keys() & targets:
@@ -41,7 +42,7 @@ async def note_running(control: HostControl, targets: Collection[str]) -> None:
 
 
 async def absent_services(control: HostControl, primary: str | None) -> str:
-    """Return which programs have not come back after a host's boot, or ""."""
+    """Return a message that names the programs that have not come back after a host's reboot, or ""."""
     for host in control.facts["hosts"]:
         expected = _noted(control, host)
         if expected is None or not control.lab.hosts[host].is_on:
@@ -78,9 +79,11 @@ async def _running(control: HostControl, host: str) -> list[str]:
 
 
 def _if_replaced(control: HostControl, host: str, running: Mapping[str, list[str]]) -> list[str]:
-    """Leave out what a former primary may keep stopped on purpose.
+    """Return the programs that must run after a reboot if `host` is not the primary then.
 
-    Under Patroni, that is what runs on no standby. Elsewhere, the node is fenced until an operator rejoins it.
+    A former primary may keep programs stopped on purpose. Under Patroni, it needs only the DCS and the programs that
+    also run on a standby. Under other managers, it needs only the DCS, because it stays fenced until an operator
+    rejoins it.
     """
     standbys = [node.name for node in control.spec.nodes if node.name != host]
     data = control.root_of(host) / control.facts["hosts"][host]["data"].lstrip("/")

@@ -1,4 +1,4 @@
-"""Writes a host's root: the user's files, and what an installed Linux would have around them."""
+"""Writes a sealed host's root file system: the user's files, and the system files that a Linux installation has."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ ExecStart=/usr/sbin/sshd -D -e -f /etc/outlast/sshd_config
 
 
 def tls_paths(host: StackHost) -> dict[str, bool]:
-    """Return the paths of certificates and keys that a host's files name, and whether each is an authority's."""
+    """Return the certificate and key paths in a host's configuration, each with whether it is a CA certificate."""
     return {
         path: bool(_AUTHORITY_KEY.search(key))
         for key, path in _STATED_PATH.findall(statements(host))
@@ -67,7 +67,10 @@ def tls_paths(host: StackHost) -> dict[str, bool]:
 
 
 def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> None:
-    """Put the lab's certificates at the stated paths. Each is valid for its host and for the virtual addresses."""
+    """Put the lab's certificates at the paths in a host's configuration.
+
+    The host's certificate is valid for its own names and for the virtual IP addresses.
+    """
     others = {
         str(interface.ip) for other in stack.hosts if other is not host for interface in other.addresses
     }
@@ -90,7 +93,7 @@ def postgres_home(host: StackHost) -> str:
 
 
 def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> None:
-    """Give a host its users, names, sshd and directories, and the links to make at each boot."""
+    """Add a host's system files: its users, host names, sshd, and the directories and symlinks for each boot."""
     text, facts = statements(host), host_facts(host)
     named = {
         "".join(groups)
@@ -108,7 +111,7 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         "/etc/outlast/ssh-passwd": [f"{name}::{ids[SSH_USER]}:{ids[SSH_USER]}::/:/bin/sh" for name in users],
         "/etc/nsswitch.conf": [f"{table}: files" for table in ("passwd", "group", "hosts")],
         "/etc/ssh/ssh_config": ["StrictHostKeyChecking no", "UserKnownHostsFile /dev/null", "LogLevel ERROR"],
-        # The added names stand for DNS, which is asked after the user's own file.
+        # The stack's names stand in for DNS, so they come after the entries in the user's own /etc/hosts.
         "/etc/hosts": [
             host.text("/etc/hosts"),
             "127.0.0.1 localhost",
@@ -150,7 +153,7 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
 
 
 def included_directories(host: StackHost) -> Iterator[str]:
-    """Yield the directories that PostgreSQL includes. Copies and Git lose them if they are empty."""
+    """Yield the ``include_dir`` directories in a host's files. Empty ones are often missing from a copy or from Git."""
     for path in host.matching("*.conf"):
         for line in parse_conf(host.text(path)):
             if line.name == "include_dir" and line.value:
@@ -158,13 +161,13 @@ def included_directories(host: StackHost) -> Iterator[str]:
 
 
 def is_supplied_etcd(host: StackHost) -> bool:
-    """Return whether a host only runs an etcd that the lab has configured, so that it may be tuned for the lab."""
+    """Return whether a host runs only an etcd that the lab itself configured. Outlast is free to tune such an etcd."""
     programs = {service.program for service in services_of(host)}
     return programs == {"etcd"} and not any(file.origin for file in host.files.values())
 
 
 def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:
-    """Write a host's files, and then the links whose paths are free. Raises ConfigError."""
+    """Write a host's files below `root`, and then create each symlink whose path is still free. Raises ConfigError."""
 
     def place(path: str) -> Path:
         inside = root / os.path.normpath(path).lstrip("/")
@@ -183,7 +186,7 @@ def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:
                 f"cannot put it at {path} on {host.name}: {error.strerror}", file=file.origin
             ) from None
     for path, program in links.items():
-        # From here, an earlier link would lead to this machine's own files.
+        # Skip a path below another symlink. Outside the sandbox, that symlink leads to this machine's own files.
         if not any(str(parent) in links for parent in PurePosixPath(path).parents):
             with contextlib.suppress(OSError):
                 place(path).symlink_to(program)

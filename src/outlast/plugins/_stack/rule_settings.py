@@ -1,4 +1,4 @@
-"""The effective settings that the rules for causes ask about. None of them holds a secret."""
+"""Extracts the effective settings that the rules for failure causes refer to. None of these holds a secret."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _REPMGR: Final = ("failover", "connection_check_type", "reconnect_attempts", "re
 
 
 def rule_settings(stack: Stack) -> dict[str, str]:
-    """Return the values by dotted name. One on which hosts or servers disagree is left out."""
+    """Return the settings by dotted name, such as ``patroni.ttl``. A setting that differs between hosts is left out."""
     deployment, values = Deployment(stack), dict[str, set[str]]()
     for name, value in (
         *_of_patroni(deployment.patroni),

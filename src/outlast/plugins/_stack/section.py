@@ -1,4 +1,4 @@
-"""The section ``stack`` of a cluster whose files run as written: what Outlast has learnt from them."""
+"""Defines the ``stack`` section of a cluster file, which holds the facts that Outlast derived from the user's files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
     *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences"),
 )
-"""The keys of a cluster file that the user's files do not decide."""
+"""The keys of a cluster file that the user may still set, because the configuration files do not determine them."""
 OWN_BUILDS: Final = ("postgres", "patroni", "etcd")
 """The programs that ``--bin`` can replace."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
@@ -29,9 +29,14 @@ STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
 
 
 class HostFacts(TypedDict):
-    """A host. units: the unit of each program. config, member: the manager's file, and its name for the host.
+    """The facts about one host.
 
-    port: PostgreSQL's, or 0. data: its directory.
+    Attributes:
+        units: The systemd unit of each program, by program name.
+        config: The path of Patroni's or repmgr's configuration, or "".
+        member: The host's name in Patroni, or else its host name.
+        port: PostgreSQL's port, or 0 if the host has no server.
+        data: PostgreSQL's data directory, or "".
     """
 
     units: dict[str, str]
@@ -42,9 +47,13 @@ class HostFacts(TypedDict):
 
 
 class ReadPortFacts(TypedDict):
-    """A port for reads. hosts, standbys_min: as in ``ReadPort``.
+    """The facts about an HAProxy port for read-only traffic.
 
-    drops_primary_s: how long a promoted standby may still get its reads, or 0 if the primary may stay.
+    Attributes:
+        hosts: The hosts that the port depends on. It is empty if a virtual IP can move the port to another proxy.
+        standbys_min: How many standbys must be healthy for the port to have a server.
+        drops_primary_s: How long a promoted standby may still get reads from this port, or 0 if the primary is allowed
+            to serve reads.
     """
 
     hosts: list[str]
@@ -61,21 +70,23 @@ class SlotCopyFacts(TypedDict):
 
 
 class StackFacts(TypedDict):
-    """The section's keys. The user may set only ``cluster``, ``entry`` and ``ignore``.
+    """The keys of the ``stack`` section. The user may set only ``cluster``, ``entry`` and ``ignore``.
 
     Attributes:
-        cluster: Which cluster of the files this is, if the user chose one.
-        patch: A diff for some of the files, which the lab's copies get. It holds an assessment's fix.
+        cluster: The name of the cluster, if the user chose one among those in the files.
+        patch: The diffs that are applied to the lab's copies of the files, by path. They hold an assessment's fix.
         gap: The first thing that the files need and the lab lacks, or "".
         unobserved: What the lab had to assume about the user's hosts, or "".
-        versions: Those of the lab's programs. They are added when the lab is made.
-        manager: The system whose log rules apply.
-        entry: A connection string without a user or a database.
-        read_ports: Each ``HOST:PORT`` at which HAProxy takes reads, if there is one.
-        ignore: The rules of the review that are turned off.
-        names: The address of each name.
-        settings: For the rules that name causes.
-        outage_s: The longest failover that the timeouts allow; ``outage`` gives the sum.
+        versions: The versions of the lab's programs. They are added when the lab is created.
+        manager: The system of the cluster manager, which selects the log rules.
+        entry: The connection string of the clients' entry point, without a user. It names a database only if a pooler
+            has an alias for it.
+        read_ports: The facts about each HAProxy read port, by ``HOST:PORT``.
+        ignore: The review rules that are turned off.
+        names: The IP address of each host name.
+        settings: The effective settings that the rules for failure causes refer to.
+        outage_s: The longest failover that the timeouts allow.
+        outage: The terms that add up to ``outage_s``, as text.
         failback_s: How long the cluster must stay healthy before it counts as recovered.
     """
 
@@ -102,5 +113,5 @@ class StackFacts(TypedDict):
 
 
 def facts_of(spec: HasSections) -> StackFacts:
-    """Return a cluster's section."""
+    """Return the ``stack`` section of a cluster."""
     return cast("StackFacts", STACK.of(spec))

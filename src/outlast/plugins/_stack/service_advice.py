@@ -1,4 +1,4 @@
-"""What helps against an outage that a service on the clients' path has caused. No setting of the manager does."""
+"""Advice and remedies for an outage that a proxy or another service has caused, which no manager setting can fix."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class ServiceAdvice:
 
 
 def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) -> ServiceAdvice | None:
-    """Return what helps, or None if no service explains the finding."""
+    """Return the advice for a finding that a service has caused, or None if no service explains the finding."""
     if symptom.kind not in _UNAVAILABLE:
         return None
     if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
@@ -56,7 +56,10 @@ def _kills(drill: DrillSpec, service: PathService) -> bool:
 
 
 def _takes_away(spec: ClusterSpec, drill: DrillSpec, host: str) -> bool:
-    """After an action such as a switchover, the first primary is not the target ``primary`` any more."""
+    """Return whether a drill powers off, freezes or isolates `host`.
+
+    The target ``primary`` counts as the initial primary only if the drill has no action, such as a switchover.
+    """
     is_primary = host == spec.primary().name and not any(entry.action for entry in drill.timeline)
     targets = (host, "primary") if is_primary else (host,)
     return any(
@@ -90,7 +93,10 @@ def _for_lone_proxy(spec: ClusterSpec, proxy: PathService) -> ServiceAdvice:
 
 
 def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
-    """systemd stops a unit together with one that it requires, but does not start it with that one."""
+    """Return advice if Patroni's unit depends on a DCS unit that the drill stopped, or else None.
+
+    systemd stops a unit when a unit that it requires stops, but does not start it again afterwards.
+    """
     stopped = {entry.params.get("process") for entry in drill.timeline}
     stores = {
         service.unit.name for program in STORES if program in stopped for service in running(stack, program)

@@ -28,14 +28,14 @@ from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
 from outlast.sdk import FailureMode, UntestedItem
 
 _AWAY_S: Final = 4
-"""For a service or a host whose loss shows at once. VRRP needs three adverts to notice it."""
+"""How many seconds a service or a host stays down if its loss shows at once. VRRP needs three adverts to react."""
 _AFTER_S: Final = 3
 _TAKEOVER_ADVERTS: Final = 4
 _PLACES: Final = {"primary": "the primary's host", ENTRY_HOST: "the host that clients connect to"}
 
 
 def postgres_starts_at_boot(stack: Stack) -> bool:
-    """Return whether no node leaves the start of its server to an operator."""
+    """Return whether every PostgreSQL that has its own unit starts at boot, without an operator."""
     return not any(
         {"postgresql", service.unit.name}.intersection(listed_units(service.host.text(BY_HAND)))
         for service in running(stack, "postgres")
@@ -43,11 +43,12 @@ def postgres_starts_at_boot(stack: Stack) -> bool:
 
 
 class ServiceFailures:
-    """Derives failures from what runs on a stack's hosts. A failover that follows one is not a finding.
+    """Derives the failures to test from the services on a stack's hosts. These drills allow a failover.
 
     Args:
-        catalog: Makes the drills.
-        demotion_s: After how long a primary that cannot reach the DCS has demoted itself.
+        catalog: The catalog that builds the drills.
+        stack: The hosts and their files.
+        demotion_s: The seconds after which a primary that cannot reach the DCS has demoted itself.
     """
 
     def __init__(self, catalog: FailureCatalog, stack: Stack, demotion_s: float) -> None:
@@ -68,9 +69,11 @@ class ServiceFailures:
         is_store = service.program in STORES
         away_s = self._demotion_s + _AWAY_S if is_store else _AWAY_S
         if (service.program, fault) == ("keepalived", "process_kill"):
-            # It leaves its address behind, so the clients notice nothing until another host announces that.
+            # A killed keepalived leaves its virtual IP in place, so clients notice nothing until another host announces
+            # the address.
             away_s += _TAKEOVER_ADVERTS * self._catalog._circumstances.advert_s
-        # A pooler's stop may take DRAIN_S, and a returning keepalived may take its address back.
+        # Keep the drill running after the fault: stopping a pooler may take DRAIN_S, and a restarted keepalived may
+        # take its address back.
         after_s = facts_of(self._spec)["failback_s"] if service.target == ENTRY_HOST else 0
         return self._catalog.failure(
             f"{service.program}-{verb}",
@@ -83,9 +86,9 @@ class ServiceFailures:
         )
 
     def lone_proxy_loss(self, host: str) -> FailureMode | None:
-        """Return the loss of a host without a database, if it runs a lone proxy.
+        """Return the power failure of a host without a database if it runs a proxy's only instance, or else None.
 
-        The outage is certain, so a short limit of its own shows it without a wait for the RTO.
+        An outage is certain, so the drill has a short downtime limit, which shows it without waiting for the RTO.
         """
         proxies = [service for service in self._services if service.is_lone_proxy and host in service.hosts]
         if not proxies:
@@ -101,7 +104,7 @@ class ServiceFailures:
         return replace(failure, unavoidable=f"no other host runs {names}")
 
     def host_losses(self, listed: Sequence[FailureMode]) -> Iterator[FailureMode]:
-        """Yield the loss of each host that the writes pass through, unless a listed failure is just that."""
+        """Yield a power failure of each host that writes pass through, unless `listed` already tests it."""
         if not any(service.program in PROXIES for service in self._services):
             return
         lost = self._lost_alone(listed)
@@ -121,7 +124,7 @@ class ServiceFailures:
                 yield self._host_loss(host, f"{host} loses power while the writes pass through it")
 
     def _lost_alone(self, failures: Sequence[FailureMode]) -> set[str]:
-        """Return the hosts whose power failure is certainly the only fault of some failure."""
+        """Return the hosts for which one of `failures` consists only of powering off that host."""
         names = {"primary": self._spec.primary().name}
         if len(self._catalog.standbys) == 1:
             names["sync-standby"] = self._catalog.standbys[0].name
@@ -130,7 +133,10 @@ class ServiceFailures:
         return {names.get(target, target) for target in targets}
 
     def _host_loss(self, target: str, title: str) -> FailureMode:
-        """The host stays off for as long as a failover takes, because it may also run the primary or the DCS."""
+        """Return the power failure of a host.
+
+        It lasts as long as a failover, since the host may run the primary too.
+        """
         away_s = self._catalog.failover_s + _AFTER_S
         failure = self._catalog.failure(
             f"{target}-power-off",
@@ -161,7 +167,7 @@ class ServiceFailures:
         return "" if postgres_starts_at_boot(self._stack) else "PostgreSQL does not start at boot"
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield a proxy that stays down, PgBouncer's other routes, a reboot by runbook, and the kill of repmgrd."""
+        """Yield the untested cases: a long proxy outage, unused PgBouncer routes, reboots and a killed repmgrd."""
         if any(service.target == ENTRY_HOST and service.program in PROXIES for service in self._services):
             yield UntestedItem(
                 "A proxy that stays down on the host that clients connect to, as after a mistake in its file",
@@ -182,7 +188,7 @@ class ServiceFailures:
             )
 
     def _other_pooled_routes(self) -> list[str]:
-        """Return PgBouncer's databases that lead elsewhere than that of the clients."""
+        """Describe PgBouncer's databases that point to a different host or port than the workload's database does."""
         own = str(conninfo_to_dict(facts_of(self._spec)["entry"]).get("dbname", self._spec.database))
         routes = []
         for pooler in Deployment(self._stack).pgbouncer:
@@ -194,7 +200,7 @@ class ServiceFailures:
 
 
 def _restarts(services: Sequence[HostService]) -> str:
-    """Return the ``Restart=`` of each host's unit, and whether that is only the lab's assumption."""
+    """Describe the ``Restart=`` setting on each host, and whether it comes from the user's unit or a default one."""
     hosts: dict[str, list[str]] = {}
     for service in services:
         is_stated = any(service.host.files[path].origin for path in service.unit.paths)

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
     from outlast.plugins._stack.control import HostControl
 
 DRAIN_S: Final = 3.0
-"""How long a pooler may wait for its clients to leave. The workload's never do, and a unit allows 90 s."""
+"""How many seconds a stopping pooler may wait for its clients before it is killed.
+
+The workload's clients never disconnect, and the unit would wait for 90 s.
+"""
 _POOLERS: Final = ("pgbouncer", "pgpool")
 _NEEDS_OWN_FILES: Final = "it requires a directory of your own files (--system DIR)"
 
@@ -28,7 +31,7 @@ _NEEDS_OWN_FILES: Final = "it requires a directory of your own files (--system D
 async def _draining(
     control: HostControl, host: str, programs: Collection[str], stop: Coroutine[object, object, None]
 ) -> None:
-    """Await the stop of some programs, and kill a pooler among them that keeps waiting for its clients."""
+    """Await `stop`, and kill any pooler in `programs` that is still running after `DRAIN_S`."""
     stopping = asyncio.create_task(stop)
     try:
         while not (await asyncio.wait({stopping}, timeout=DRAIN_S))[0]:
@@ -41,7 +44,11 @@ async def _draining(
 
 
 class ServiceStop(Fault):
-    """Unlike ``process_stop``, it follows the unit, stops the units that require it, and causes no restart."""
+    """Stops a service with ``systemctl stop``.
+
+    Unlike ``process_stop``, this uses the unit's stop settings, also stops the units that require the service, and
+    triggers no automatic restart.
+    """
 
     name = "service_stop"
     about = "stop a service with systemctl on a host whose files run as written"
@@ -49,7 +56,7 @@ class ServiceStop(Fault):
     params = (Param("process", "manager", "", "the program whose unit is stopped, such as pgbouncer"),)
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Only a sealed host has units."""
+        """Return a reason unless the cluster runs on sealed hosts, because only those have units."""
         return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -95,18 +102,18 @@ class ServiceStop(Fault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Start the unit. As with systemctl start, that does not start the units that require it."""
+        """Start the unit. As with ``systemctl start``, the units that require it stay stopped."""
         await bring_back(cluster, injection.targets)
 
 
 class HostShutdown(HostPowerOff):
-    """Healing boots the host, which starts only the enabled units."""
+    """Shuts a host down cleanly. Healing the fault boots the host, which then starts only its enabled units."""
 
     name = "host_shutdown"
     about = "stop a host's services in order and power it off, where your files run as written"
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Only a sealed host has units."""
+        """Return a reason unless the cluster runs on sealed hosts, because only those have units."""
         return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:

@@ -1,4 +1,4 @@
-"""Finds the edits that give a stack new settings. Each is checked by reading the changed stack again."""
+"""Finds the file edits that give a stack new settings, and verifies each edit by reading the stack again."""
 
 from __future__ import annotations
 
@@ -20,10 +20,9 @@ from outlast.sdk import ClusterSpec, ConfigError
 
 
 def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return a diff for each file that decides some of the settings, and general steps.
+    """Return the diffs and generic steps that apply `settings`, whose keys are those of ``--set``.
 
-    Args:
-        settings: By key, as ``--set`` takes them. Raises ConfigError if the cluster cannot have them.
+    Raises ConfigError if the settings are invalid for the cluster.
     """
     stack, snapshot = stack_of(spec), patched(facts_of(spec)["patch"])
     cluster = _on_any_release(spec, stack)
@@ -32,7 +31,8 @@ def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[
     ]
     edited = {name for _, names in editors for name in names}
     for file in (stack.live_settings, *(file for host in stack.hosts for file in host.files.values())):
-        if file and relative_name(file.origin) in edited:  # as it was tested, even if it has changed since
+        # Use the content that was tested, even if the file has changed on disk since then.
+        if file and relative_name(file.origin) in edited:
             snapshot.add(relative_name(file.origin), file.written_content)
     first, *others = cluster.specs()
     files = UserFiles(
@@ -50,7 +50,10 @@ def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[
 
 
 def _on_any_release(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
-    """A fix may also upgrade Patroni, so a setting that the present release ignores still counts."""
+    """Describe a stack regardless of its Patroni version. This removes the version from `stack`.
+
+    A fix may also upgrade Patroni, so a setting that the current release ignores must still count.
+    """
     for host in stack.hosts:
         host.versions.pop("patroni", None)
     return deployed_cluster(spec, stack)

@@ -1,4 +1,4 @@
-"""Tells apart the clusters in one directory of hosts, and gives each only its own services."""
+"""Separates several clusters that share one directory of hosts, so that each lab runs only its cluster's services."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def _names_of(stack: Stack, host: StackHost) -> frozenset[str]:
 
 
 def keep_only(stack: Stack, own: Group, groups: Sequence[Group]) -> None:
-    """Remove the hosts and the services that serve only other clusters."""
+    """Remove from a stack the hosts and services that serve only clusters other than `own`."""
     kept: list[StackHost] = []
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         services = configured_services(complete)
@@ -110,7 +110,10 @@ def keep_only(stack: Stack, own: Group, groups: Sequence[Group]) -> None:
 
 
 def _served(stack: Stack, services: Sequence[HostService], groups: Sequence[Group]) -> list[list[Group]]:
-    """Return the clusters that each of a host's services is known to serve. keepalived follows what it fronts."""
+    """Return the clusters that each of a host's services is known to serve.
+
+    keepalived serves the same clusters as the proxies on its host, or else as the managers there.
+    """
     served = [_served_by(stack, service, groups) for service in services]
     by_program = list(zip((service.program for service in services), served, strict=True))
     proxied = [group for program, owners in by_program if program in _PROXIES for group in owners]
@@ -133,7 +136,7 @@ def _served_by(stack: Stack, service: HostService, groups: Sequence[Group]) -> l
 
 
 def _remove(host: StackHost, service: HostService, rest: Sequence[HostService]) -> None:
-    """Mask a service, and delete the files that only it reads."""
+    """Mask a service's unit, and delete the service's files unless a service in `rest` reads them too."""
     for path in _paths_of(service).difference(*map(_paths_of, rest)):
         host.files.pop(path, None)
     host.files[f"{UNIT_DIRECTORIES[0]}/{service.unit.name}.service"] = HostFile(b"")

@@ -1,10 +1,10 @@
 """The directories that a lab's hosts share, such as a WAL archive.
 
-A share stands for a network file system, so a host that is cut off from the network loses it. Otherwise an isolated
-primary would hand its last commits to the standbys through the archive, and the drill would hide their loss.
+A share simulates a network file system, so a host that is cut off from the network loses access. Otherwise an isolated
+primary would pass its last commits to the standbys through the archive, and the drill would hide their loss.
 
-Each shared path is a link through ``ACCESS``, which is itself a link to the mounted shares. Removing that one link cuts
-the host off, needs no privilege, and outlasts a reboot.
+Each shared path is a symlink through ``ACCESS``, which is itself a symlink to the mounted shares. Removing ``ACCESS``
+cuts the host off. That needs no privileges, and stays in effect after a reboot.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from typing import Final
 MOUNTED: Final = "/var/lib/outlast/mounted"
 ACCESS: Final = "/var/lib/outlast/shares"
 _PARTITIONS: Final = "partitions"
-"""In a host's directory, outside its root: one empty file for each partition that cuts the host off now."""
+"""The name of a directory, beside a host's root, with one empty file for each partition that now isolates the host."""
 
 
 class HostShares:
-    """One host's access to the shares.
+    """Cuts and restores one host's access to the shared directories.
 
     Args:
-        root: The host's root, as this process sees it.
+        root: The path of the host's root directory on this machine.
         folder: The host's directory in the lab.
     """
 

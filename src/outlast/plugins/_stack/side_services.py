@@ -33,11 +33,11 @@ _CHANGES_CLUSTER: Final = re.compile(
 )
 _JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
 _IDLE_UNIT: Final = b"[Service]\nType=oneshot\nRemainAfterExit=on\n"
-"""Other units and scripts can still start it, and wait for it."""
+"""A unit that does nothing, which replaces a service. Other units and scripts can still start it and wait for it."""
 
 
 def leave_out_side_services(stack: Stack) -> None:
-    """Replace such services with units that do nothing, and record the jobs that the lab does not run."""
+    """Replace services that do not affect a failover with no-op units, and record the jobs that the lab skips."""
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         services = services_at_boot(complete)
         names = {*enabled_units(host.files, host.text), *(service.unit.name for service in services)}
@@ -61,7 +61,11 @@ def leave_out_side_services(stack: Stack) -> None:
 
 
 def _only_lists_servers(host: StackHost) -> bool:
-    """Return whether the lab lacks confd, and confd only keeps Patroni's members in a checked HAProxy backend."""
+    """Return whether confd can be left out.
+
+    This is so if the lab lacks confd, and confd only lists Patroni's members in an HAProxy backend that has health
+    checks.
+    """
     resources = "\n".join(map(host.text, host.matching("/etc/confd/conf.d/*.toml")))
     targets = set(re.findall(r"""(?m)^\s*dest\s*=\s*["'](.+?)["']""", resources))
     templates = code_of("\n".join(map(host.text, host.matching("/etc/confd/templates/*"))))
@@ -84,7 +88,7 @@ def _unit_files(host: StackHost, name: str) -> list[str]:
 
 
 def _text_of(host: StackHost, paths: list[str]) -> str:
-    """Return the commands in some files, and the scripts that they run."""
+    """Return the commands in the files at `paths`, together with the text of the scripts that they run."""
     commands = re.sub(r"(?m)^(?!ExecStart)\w+=.*", "", "\n".join(code_of(host.text(path)) for path in paths))
     scripts = [path for path in files_named(host, (), [commands]) if host.text(path).startswith("#!")]
     return "\n".join([commands, *(code_of(host.text(path)) for path in scripts)])
@@ -98,7 +102,7 @@ def _replace_unit(host: StackHost, name: str) -> None:
 
 
 def _is_routine(host: StackHost, job: str) -> bool:
-    """Return whether a timer or a cron file is known to leave the cluster alone."""
+    """Return whether a timer or a cron file is known not to change the cluster's state."""
     name = posixpath.basename(job).removesuffix(".timer").removesuffix(".socket")
     stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(job))
     text = _text_of(host, [job, *_unit_files(host, next(iter(stated), name))])

@@ -1,4 +1,4 @@
-"""Translates a stack into the cluster that the simulation runs. Nothing else depends on this translation."""
+"""Translates a stack into a ClusterSpec for the simulator. Labs do not use this translation."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _known: dict[str, ClusterSpec | None] = {}
 
 
 def simulated_spec(spec: ClusterSpec) -> ClusterSpec | None:
-    """Return the translation with the names of the real hosts, or None if the importers cannot read the files."""
+    """Return the translated cluster, with the real host names, or None if the importers cannot read the files."""
     facts = facts_of(spec)
     if (key := json.dumps(facts)) not in _known:
         _known[key] = _translated(spec)
@@ -31,7 +31,7 @@ def simulated_spec(spec: ClusterSpec) -> ClusterSpec | None:
     nodes = tuple(replace(node, name=hosts.get(node.name) or next(others, node.name)) for node in model.nodes)
     if model.sync == "quorum" and spec.sync != "quorum":  # the user's Patroni has no quorum mode
         model = replace(model, sync=spec.sync, sync_strict=None, sync_standbys=1)
-    with suppress(ValueError):  # another setting refers to a node
+    with suppress(ValueError):  # keep the old names if another setting refers to them
         model = replace(model, nodes=nodes, watchdog=spec.watchdog)
     return model
 
@@ -47,7 +47,7 @@ def _translated(spec: ClusterSpec) -> ClusterSpec | None:
 
 
 def _importable_files(stack: Stack) -> Sequence[str]:
-    """Return those of the user's files that the importers read."""
+    """Return the paths of the user's files that the importers can read."""
     services = running(stack, "patroni", "repmgrd", "pgpool", "postgres", "haproxy", "pgbouncer")
     files = [
         service.host.files.get(path)

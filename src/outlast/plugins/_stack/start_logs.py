@@ -1,4 +1,4 @@
-"""Reads the logs of a lab that is starting, quotes them when it fails, and keeps them."""
+"""Reads the logs of a lab that is starting. If the start fails, quotes the logs and saves them."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ _OF_THE_LAB: Final = re.compile(
 
 
 def is_file_at_fault(log: str) -> bool:
-    """Return whether a failed program complains about its configuration, and not about the lab."""
+    """Return whether a failed program's log blames its configuration file, and shows no problem with the lab."""
     complaints = re.findall(r"(?im)^.*(?:error|fatal|alert|invalid|unknown|cannot|failed).*", log)
     return any(map(_OF_A_FILE.search, complaints)) and not _OF_THE_LAB.search(log)
 
 
 class StartLogs:
-    """The logs of a cluster's hosts. All that it quotes or keeps is free of passwords."""
+    """Reads the logs of a cluster's hosts. Passwords are redacted from the logs that are quoted or saved."""
 
     def __init__(self, cluster: StackCluster) -> None:
         self._cluster = cluster
@@ -53,7 +53,7 @@ class StartLogs:
         return "".join(f"\n    {line}" for line in excerpt(self._redacted("\n".join(lines)), ()))
 
     def errors(self, suspects: Iterable[StackHost]) -> str:
-        """Return the last error lines of each program on some hosts."""
+        """Return the last error lines of each program on the hosts in `suspects`."""
         return "".join(
             f"\n--- {name} on {host.name}" + self.quoted("\n".join(lines[-4:]))
             for host in suspects

@@ -33,9 +33,10 @@ class AssessedCluster:
 
     Attributes:
         spec: The cluster that labs run.
-        warnings: How that may differ from the user's cluster.
-        sources: The arguments that describe it.
-        changes: Returns how to apply settings, as ``--set`` takes them, to the user's cluster. It writes nothing.
+        warnings: The ways in which `spec` may differ from the user's cluster.
+        sources: The command-line arguments that describe the cluster.
+        changes: A function that takes settings, as ``--set`` does, and returns the diffs and steps that apply them to
+            the user's cluster. It writes no files.
     """
 
     spec: ClusterSpec
@@ -55,12 +56,15 @@ async def read_subject(
 ) -> AssessedCluster:
     """Return the cluster that a preset, a cluster file, the user's own files or an attached cluster describe.
 
-    An attached cluster is only read. Files beside it fill in what it does not show.
+    An attached cluster is only read. Files that are passed with it supply the settings that it does not expose.
 
     Args:
-        sources: The arguments.
+        sources: The command-line arguments.
         settings: ``KEY=VALUE`` overrides of the cluster, which include ``--profile`` and ``--bin``.
-        system: As in ``outlast import``, like nodes, cluster and format_.
+        system: The value of ``--system``, as for ``outlast import``.
+        nodes: The value of ``--nodes``.
+        cluster: The value of ``--cluster``.
+        format_: The value of ``--format``.
 
     Raises:
         ConfigError: A source or an option is invalid, or the cluster's manager is unknown.
@@ -90,7 +94,8 @@ async def read_subject(
     _, warnings = expanded(others)
     live: list[tuple[Importer, Source]] = []
     for source, found in attached.items():
-        from outlast.plugins.attached.local_copy import live_readers  # here: it loads psycopg
+        # Imported here, because it loads psycopg.
+        from outlast.plugins.attached.local_copy import live_readers
 
         live = await live_readers(found, source)
         if source in PRESETS:
@@ -164,13 +169,14 @@ def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[Co
         if (files := [file for file, name in formats.items() if name in editor.formats])
     ]
     editors.sort(key=lambda entry: IMPORTERS[entry[0].formats[0]].rank)
-    # Another editor has its reasons to leave its files alone, but knows only a few of Compose's variables.
+    # The fallback editor skips files that have their own editor, whose refusals are deliberate. Compose files are the
+    # exception, because their editor knows only a few variables.
     covered = {file for editor, files in editors if "compose" not in editor.formats for file in files}
     return [*editors, (LiteralEditor(), [file for file in formats if file not in covered])]
 
 
 def _origins(imported: Imported) -> dict[Path, list[At]]:
-    """Return the lines that state each key. Those that describe a node are under ``nodes``."""
+    """Return the source lines that set each key. Lines that describe a single node are grouped under ``nodes``."""
     origins: dict[Path, list[At]] = {}
     for note in imported.notes:
         if note.key:

@@ -1,7 +1,7 @@
-"""Decides whether a stack's nodes are interchangeable, so that a failure means the same whichever is the primary.
+"""Decides whether a stack's nodes are interchangeable, so that it does not matter to a drill which is the primary.
 
-Files are compared as text, and not through the model, so that a setting that Outlast does not know counts too. Any
-doubt makes the nodes differ, which only costs new labs.
+Files are compared as text, so that settings that Outlast does not parse count too. In case of doubt, the nodes count as
+different, which only means that a lab cannot be reused.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _SUBNET: Final = re.compile(r"(\d+(?:\.\d+){3})(?:/|[ \t]+(?=255\.))([\d.]+)")
 
 
 def are_nodes_alike(stack: Stack, facts: StackFacts) -> bool:
-    """Return whether exchanging the first node with any other would leave the cluster as it is."""
+    """Return whether swapping the first node with any other node would leave the configuration unchanged."""
     first, *others = [host for host in stack.hosts if facts["hosts"][host.name]["port"]]
     has_scripts = any(
         file.origin and file.is_executable for host in stack.hosts for file in host.files.values()
@@ -56,7 +56,10 @@ def _are_interchangeable(stack: Stack, facts: StackFacts, first: StackHost, othe
 
 
 def _is_mirrored(text: str, twin_text: str, swaps: Mapping[str, str]) -> bool:
-    """Return whether swapping the names gives the twin's text. Lines that differ only in those may change places."""
+    """Return whether swapping two nodes' names in `text` gives `twin_text`.
+
+    Lines that differ only in those names may be in a different order.
+    """
     names = re.compile(rf"(?<![\w.])(?:{'|'.join(map(re.escape, swaps))})(?!\w)")
     swapped = names.sub(lambda name: swaps[name[0]], text)
     has_same_lines = sorted(swapped.splitlines()) == sorted(twin_text.splitlines())
@@ -64,7 +67,7 @@ def _is_mirrored(text: str, twin_text: str, swaps: Mapping[str, str]) -> bool:
 
 
 def _subnets(stack: Stack) -> Iterator[IPv4Network]:
-    """Yield the ranges of addresses in the files. They can tell nodes apart without naming them."""
+    """Yield the subnets in the files. A subnet can treat two nodes differently without naming them."""
     texts = [file.text for host in stack.hosts for file in host.files.values()]
     if stack.live_settings:
         texts.append(stack.live_settings.text)

@@ -79,7 +79,7 @@ _CORRECTION_COSTS = {
     "PostgreSQL's restart.",
     _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
 }
-"""By the name that a rule of the review shares with a cause."""
+"""The cost of the correction, for each review rule that has a failure cause of the same name."""
 _ROLE_COMMIT_ADVICE = (
     "The clients' role or database lowers synchronous_commit (psql's \\drds shows that), or one node's own file does. "
     "Reset it there, and remove it from any script that sets it. Commits then wait for a standby."
@@ -87,7 +87,7 @@ _ROLE_COMMIT_ADVICE = (
 
 
 class AsWrittenSystem(System[StackCluster]):
-    """Your own configuration files, unchanged, on sealed hosts."""
+    """A cluster that runs the user's own configuration files, unchanged, on sandboxed hosts."""
 
     name = SYSTEM
     _extra_start_s = 10.0
@@ -100,7 +100,7 @@ class AsWrittenSystem(System[StackCluster]):
     reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Refuse every setting that the files decide."""
+        """Return why a spec is invalid, or None. A spec may not override a setting that the user's files determine."""
         facts = facts_of(spec)
         if not isinstance(STACK.of(spec).get("files"), list) or not facts["files"]:
             return "specify a directory of your files instead of this system's name"
@@ -134,7 +134,7 @@ class AsWrittenSystem(System[StackCluster]):
         return _entry_refusal(str(facts["entry"]), facts["names"])
 
     def _versions_refusal(self, spec: ClusterSpec) -> str | None:
-        """Accept the keys that ``prepare`` sets only with values that it can have given them."""
+        """Return why ``stack.versions`` or ``sync`` has a value that ``prepare`` could not have set, or None."""
         versions = STACK.of(spec)["versions"]
         if not isinstance(versions, dict) or not all(
             isinstance(version, str) for version in versions.values()
@@ -145,7 +145,7 @@ class AsWrittenSystem(System[StackCluster]):
         return None if spec.sync in modes else "sync cannot be set, because your files run as written"
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Name the programs that this machine lacks."""
+        """Return why this machine cannot run the cluster, such as a missing program, or None."""
         if reason := self.illegal(spec):
             return reason
         if platform.machine() not in SYSTEM_CALLS or not Path("/bin").is_symlink():
@@ -169,7 +169,10 @@ class AsWrittenSystem(System[StackCluster]):
         check_data(spec)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-        """Fetch the user's versions if allowed, and record what runs and how that differs from them."""
+        """Fetch the program versions that the user's hosts run, if the user allows that.
+
+        Return the spec with the lab's versions and their differences from the user's versions.
+        """
         if self.illegal(spec):
             return spec
         spec = with_extensions(spec, places := check_data(spec))
@@ -207,7 +210,7 @@ class AsWrittenSystem(System[StackCluster]):
         return facts_of(spec).get("versions", {})
 
     def _needs_own_build(self, spec: ClusterSpec) -> bool:
-        return facts_of(spec)["manager"] == "repmgr"  # conda-forge's builds lack its extension
+        return facts_of(spec)["manager"] == "repmgr"  # conda-forge's PostgreSQL lacks repmgr's extension
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures of an assessment."""
@@ -218,11 +221,15 @@ class AsWrittenSystem(System[StackCluster]):
         return tuple(StackFailures(spec).untested())
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the manager's remedies. Before them comes the correction of a warning that the run has proved."""
+        """Return the remedies to try for a symptom.
+
+        Usually these are the manager's remedies. If the run confirmed a review warning as the cause, its correction
+        comes first.
+        """
         stack = stack_of(spec)
         if {"leader-key-overwritten", "leader-key-taken-back"}.intersection(symptom.causes):
             upgrade = patroni_upgrade(spec, stack)
-            return [upgrade] if upgrade else []  # a setting would only seem to help
+            return [upgrade] if upgrade else []  # only an upgrade fixes these causes
         if advice := service_advice(spec, stack, symptom):
             return advice.remedies
         if _role_skips_standbys(spec, symptom):
@@ -232,7 +239,11 @@ class AsWrittenSystem(System[StackCluster]):
         return (*proved, *(with_watchdog_warning(remedy, stack) for remedy in usable))
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return the manager's advice, unless the run has found a cause, which comes with its own."""
+        """Return advice for a symptom: about a service, the clients' role, or else from the manager.
+
+        The manager's general advice for a missing failover or rejoin is omitted if the run found a cause, because the
+        cause has its own advice.
+        """
         if advice := service_advice(spec, stack_of(spec), symptom):
             return advice.text
         if _role_skips_standbys(spec, symptom):
@@ -255,14 +266,14 @@ class AsWrittenSystem(System[StackCluster]):
         return precautions
 
     def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        from outlast.plugins._stack.review import review_files  # here: a drill does without it
+        from outlast.plugins._stack.review import review_files  # imported here, because drills do not need it
 
         facts = facts_of(spec)
         try:
             items = review_files(
                 facts["files"], facts["patch"], facts.get("ignore", ()), facts.get("cluster")
             )
-        except ConfigError:  # they have changed since
+        except ConfigError:  # the files have changed since the cluster was read
             return None
         return tuple(item for item in items if item.cluster)
 
@@ -285,7 +296,7 @@ class AsWrittenSystem(System[StackCluster]):
         return simulated_spec(spec) or spec
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
-        """The simulation needs a translation."""
+        """Return why the cluster cannot be simulated: the simulator needs a translated cluster file."""
         return "the simulation requires a cluster file from outlast import"
 
     def _layout(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
@@ -293,15 +304,15 @@ class AsWrittenSystem(System[StackCluster]):
         return layout_of(cast("StackFacts", facts)) if isinstance(facts, dict) and "hosts" in facts else {}
 
     def log_rules(self) -> list[Path]:
-        """Return PostgreSQL's rules. A run that gets as far as its workload notes those of its manager instead."""
+        """Return PostgreSQL's log rules, as a fallback. A run that reaches its workload uses its manager's rules."""
         return system("streaming").log_rules()
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Any host may have the clients' address."""
+        """Return all hosts for the target `ENTRY_HOST`, because any host may hold the clients' address."""
         return tuple(facts_of(spec)["hosts"]) if target == ENTRY_HOST else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Publish each PostgreSQL."""
+        """Return the ports to publish on this machine: PostgreSQL's port on each host that has a server."""
         return {name: host["port"] for name, host in facts_of(spec).get("hosts", {}).items() if host["port"]}
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> StackCluster:
@@ -320,7 +331,7 @@ class AsWrittenSystem(System[StackCluster]):
         passfile = _supply_passwords(lab, spec, stack).passfile
         await hosts.make_hosts(lab, stack, chosen.by_host())
         await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())
-        for host in stack.hosts:  # for the stored run
+        for host in stack.hosts:  # copy the configuration files, to be stored with the run
             for path in filter(None, (service.config for service in services_of(host))):
                 await lab.hosts[host.name].put(f"files/{Path(path).name}", host.files[path].content)
         for node in spec.nodes:
@@ -332,7 +343,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def populate(self, cluster: StackCluster, progress: Progress) -> None:
         """Load the dataset."""
-        lab_build(cluster.lab)  # noted now, because the files may change
+        lab_build(cluster.lab)  # record the PostgreSQL build now, because the user's files may change later
         await load_dataset(cluster, progress)
 
     async def _load_data(self, cluster: StackCluster, progress: Progress) -> None:
@@ -340,7 +351,7 @@ class AsWrittenSystem(System[StackCluster]):
 
 
 def _role_skips_standbys(spec: ClusterSpec, symptom: ObservedSymptom) -> bool:
-    """Return whether commits did not wait for a standby although the servers' files say that they do."""
+    """Return whether commits did not wait for a standby although the servers' configuration makes them wait."""
     if "synchronous_commit-off" not in symptom.causes:
         return False
     return bool(manager_system(spec).replication_mode(effective_spec(spec)).waits)
@@ -351,7 +362,7 @@ def _correction(rule: str) -> Remedy:
 
 
 async def _publish_entry(cluster: StackCluster) -> None:
-    """Let this machine's own clients enter where production's do, unless a pooler renames the database."""
+    """Publish the clients' entry point on this machine, unless a pooler renames the database."""
     options = conninfo_to_dict(cluster.routes()[0].dsn)
     ends = zip(str(options["hostaddr"]).split(","), cycle(str(options.get("port", "")).split(",")))
     for number, (address, port) in enumerate(ends if options["dbname"] == cluster.spec.database else ()):
@@ -374,7 +385,11 @@ def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
 
 
 def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.Credentials:
-    """Keep the passwords in the files, and give the application's role one that the poolers know."""
+    """Create the lab's credentials from the passwords in the user's files.
+
+    The workload's role gets a generated password if it has none, and is added to the poolers' password files where
+    needed.
+    """
     if (lab.folder / credentials.FILE).exists():
         raise UnavailableError(
             "passwords cannot be chosen, because your files run as written", hint="omit --env-file"

@@ -42,7 +42,7 @@ _SANDBOX: Final = re.compile(
     r"NoNewPrivileges|Private(Devices|Tmp)|Device(Policy|Allow)|LockPersonality|SystemCallArchitectures"
     r"|Protect(System|Home|Clock|Hostname|Kernel(Tunables|Modules|Logs))|Restrict(Realtime|SUIDSGID|Namespaces)"
 )
-"""Directives that a database or a proxy does not notice, unless it does one of the things in ``_BLOCKED``."""
+"""Matches systemd's sandboxing directives. Most affect a service only if it does something listed in ``_BLOCKED``."""
 _BLOCKED: Final = {
     # For a user other than root, most of these directives imply NoNewPrivileges.
     r"(?!PrivateTmp|Protect(System|Home)|Device).*": r"\b(sudo|su|doas|runuser|ping|arping|sysctl|modprobe)\s",
@@ -76,7 +76,8 @@ def _note_absent_services(stack: Stack, host: StackHost) -> None:
     for service in services:
         unit = service.unit
         if reason := skip_reason(service):
-            # A file may just be missing from the copy, and without its node the lab is another cluster.
+            # A node or DCS that does not start makes the lab a different cluster, and the reason may just be a file
+            # that is missing from the copy.
             is_lost = service.program in {"patroni", "postgres", *STORES} - started
             stack.differ(host.name, reason, f"{unit.name}.service does not start", decisive=is_lost)
         for name in (
@@ -109,7 +110,7 @@ def _note_directives(stack: Stack, service: HostService, live_settings: str) -> 
 
 
 def _can_matter(service: HostService, key: str, text: str) -> bool:
-    """Return whether a directive can affect a failover. text: all that the service reads."""
+    """Return whether a directive can affect a failover. `text` is the content of all files that the service reads."""
     value = service.unit.get(key).lower()
     if key == "AmbientCapabilities":
         return not set(" ".join(service.unit.all(key)).upper().split()) <= _NEEDLESS_CAPABILITIES

@@ -1,4 +1,7 @@
-"""The fix for a service that is not restarted after a crash: a drop-in, which also suits a packaged unit."""
+"""Builds the fix for a service that is not restarted after a crash.
+
+The fix is a systemd drop-in, which also works for a unit that comes from a package.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,9 @@ from outlast.plugins.postgres.editing.diff import new_file_diff
 from outlast.sdk import Remedy, UnavailableError
 
 RESTART_SECTIONS: Final = ("unit", "services")
-"""These start the keys of such a fix, as in ``unit.pgbouncer.Restart``, or ``services.proxy.restart`` for Compose."""
+"""The first components of a restart fix's keys, as in ``unit.pgbouncer.Restart`` or ``services.proxy.restart``."""
 COMPOSE_SERVICE: Final = "ComposeService"
-"""The directive in which a unit that stands for a running container names its service."""
+"""The custom unit directive that holds the Compose service's name, in a unit that represents a container."""
 RESTART_POLICY: Final = "unless-stopped"
 _RESTARTS_AFTER_KILL: Final = ("always", "on-failure", "on-abnormal", "on-abort")
 _PROMPT_S: Final = 1
@@ -45,7 +48,7 @@ def is_container(service: HostService) -> bool:
 
 
 def restart_remedy(services: Sequence[HostService], title: str) -> Remedy:
-    """Return the remedy for what ``slow_to_restart`` has found. title: the program's name in a sentence."""
+    """Return the remedy for the services that ``slow_to_restart`` found. `title` is the program's display name."""
     settings = {key: value for service in services for key, value in _settings(service).items()}
     limit = (
         "with a growing delay" if services[0].unit.get(COMPOSE_SERVICE) else "up to its unit's start limit"
@@ -65,7 +68,7 @@ def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[Config
     for program in sorted(PROGRAMS):
         services = [own for own in slow_to_restart(stack, program) if _settings(own).keys() & settings.keys()]
         for service in services:
-            # Loose files have one drop-in for all hosts.
+            # Files that are not arranged by host get one drop-in for all hosts.
             served = [service] if stack.is_by_host else services
             directives = {key: value for own in served for key, value in _missing_directives(own).items()}
             text = "[Service]\n" + "".join(f"{key}={value}\n" for key, value in directives.items())
@@ -82,7 +85,7 @@ def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[Config
 
 
 def _drop_in_name(services: Sequence[HostService]) -> str:
-    """systemd reads drop-ins in the order of their names, and the last value counts."""
+    """Return a name for the new drop-in that sorts after the existing ones, because systemd's last value wins."""
     taken = [PurePosixPath(path).name for service in services for path in service.unit.paths[1:]]
     for name in _DROP_INS:
         if name > max(taken, default=""):

@@ -25,7 +25,7 @@ _WORD: Final = re.compile(r"([\w.@+/-]+)([$%*{]?)")
 
 
 def mark_unread_files(stack: Stack) -> None:
-    """Mark the files that no service reads. They stay on their hosts, where a drill's command may use them."""
+    """Mark the user's files that no service reads. They are kept, because a drill's command may use them."""
     live = stack.live_settings.text if stack.live_settings else ""
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         paths = [path for path in host.files if _ALWAYS_READ.fullmatch(path)]
@@ -45,10 +45,10 @@ def text_read_by(service: HostService) -> str:
 
 
 def files_named(host: StackHost, paths: Iterable[str], texts: Iterable[str] = ()) -> set[str]:
-    """Return some files, those that they or some texts name, and so on."""
+    """Return `paths`, plus the host's files that they or `texts` refer to, recursively."""
     found = {*paths, *(path for text in texts for path in _named_in(host, "/", text))}
     waiting = list(found)
-    for path in waiting:  # grows while it is walked
+    for path in waiting:  # the loop appends newly found files to `waiting`
         named = set(_named_in(host, posixpath.dirname(path), _code(host, path))) - found
         found |= named
         waiting += named
@@ -61,7 +61,7 @@ def _code(host: StackHost, path: str) -> str:
 
 
 def _directives(service: HostService) -> str:
-    """Return the directives with which a unit names files, with its specifiers replaced."""
+    """Return the values of a unit's directives that can refer to files, with specifiers such as %i expanded."""
     keys = [key for key in service.unit.directives if re.match("Exec|Environment|WorkingDirectory", key)]
     return "\n".join(service.unit.all(*keys))
 
@@ -76,13 +76,16 @@ def _own_files(service: HostService) -> Iterator[str]:
 
 
 def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
-    """Yield the files that a text names, alone or by their directory. directory: where relative paths start."""
+    """Yield the host's files that a text refers to, directly or by their directory.
+
+    Relative paths in the text are resolved against `directory`.
+    """
     endings, beginnings = set[str](), set[str]()
     for word, wildcard in set(_WORD.findall(re.sub(r"\bPATH=\S+", "", text))):
         path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
         name = posixpath.basename(path)
         if word.lstrip("-").startswith("/"):
-            endings.add(path)  # a variable may precede it
+            endings.add(path)  # match by suffix, because a variable may precede the path
         else:
             endings |= {f"/{name}", f"/{name}.py", f"/{name}.service"}
             beginnings.add(f"/etc/systemd/system/{name.removesuffix('.service')}.service.d/")

@@ -23,7 +23,7 @@ _HOST_NAME: Final = re.compile(
 
 
 async def hosts_file(hosts: Sequence[CollectedHost]) -> str:
-    """Return the hosts' own addresses and the names that their files use. Raises HostError."""
+    """Return the text of the ``hosts`` file: the hosts' addresses, and the names in their files. Raises HostError."""
     text = "\n".join(uncommented(text) for host in hosts for text in host.files.values())
     used = set(re.findall(NAME, text))
     names = await _names(hosts, text)
@@ -67,13 +67,13 @@ def _names_of(host: CollectedHost) -> list[str]:
 
 
 async def _names(hosts: Sequence[CollectedHost], text: str) -> dict[str, str]:
-    """Return addresses by name, as the hosts see them. This machine resolves nothing."""
+    """Return the IP address of each host name. The collected hosts resolve the names, not this machine."""
     names = _listed("\n".join(host.facts.get("hosts", "") for host in hosts))
     wanted = {host.live.network_name for host in hosts}
     labels = {name.partition(".")[0] for name in wanted}
     wanted |= {word for word in re.findall(NAME, text) if word.partition(".")[0] in labels}
     wanted |= {first or second for first, second in _HOST_NAME.findall(text)}
-    for host in hosts[:2]:  # a host may resolve its own name to loopback
+    for host in hosts[:2]:  # ask two hosts, because a host may resolve its own name to loopback
         found = await ask(host.live.access, scripts.RESOLVE, sorted(wanted - names.keys())[:LOOKUPS_MAX])
         names = _listed(found["fact"].get("hosts", "")) | names
     return names

@@ -1,4 +1,4 @@
-"""Reads one host: its services, their configuration, and the files that these name."""
+"""Collects one host: its services, their configuration files, and the files that those refer to."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _NEVER: Final = re.compile(
     r"|postgres|psql|initdb|pg_ctl|zk\w+\.sh)|/usr/lib/postgresql/.*"
     r"|.*/\.(ssh|aws|gnupg|git)/.*|.*(~|\.(key|pem|crt|cer|crl|csr|log|pid|bak|backup|old|orig|rpm\w+|dpkg-\w+))"
 )
-"""State, credentials, backup copies and the programs that a lab has."""
+"""Matches the paths that are never copied: runtime state, credentials, backups, and programs that a lab supplies."""
 _COMPANIONS: Final = {
     "": r"/etc/(sysctl(\.d/[^/]*)?\.conf|first-boot\.sh)",
     "repmgrd": r"/etc/default/repmgrd",
@@ -35,7 +35,7 @@ _COMPANIONS: Final = {
     "confd": r"/etc/confd/.*\.(toml|tmpl)",
     "pgbackrest": r"/etc/pgbackrest.*\.conf",
 }
-"""The files that a program reads although no other file names them."""
+"""For each program, a pattern for the files that it reads implicitly. The key "" applies to every host."""
 _BESIDE_POSTGRESQL_CONF: Final = ("start.conf", "environment", "pg_ctl.conf", "postgresql.base.conf")
 _CONFIGURATION: Final = re.compile(
     r"/etc/.*|.*(\.(conf|cfg|ini|ya?ml|hcl|toml|env|properties|service|sh|py|lua|map)|pgpass|pcppass|/myid"
@@ -57,9 +57,12 @@ def uncommented(text: str) -> str:
 
 @dataclass(slots=True)
 class CollectedHost:
-    """What was read from a host. files: texts by path.
+    """The files and facts that were collected from one host.
 
-    notes: what the user should check. lacking: what the copy lacks, so that no drill on it should pass.
+    Attributes:
+        files: The text of each copied file, by path.
+        notes: Warnings about things that the user should check.
+        lacking: Descriptions of what could not be copied. No drill on an incomplete copy should pass.
     """
 
     live: LiveHost
@@ -91,13 +94,14 @@ class CollectedHost:
         await self._copy([*self._configurations(survey["path"]), *logins], optional=logins)
         await self._follow_all()
         await self._read_services(startup, survey["path"])
-        await self._copy(survey["upgrades"])  # last, because the files that these name are not the cluster's
+        # Copy the automatic-upgrade settings last, so that the unrelated files that they refer to are not copied.
+        await self._copy(survey["upgrades"])
         watchdog = self.live.facts.watchdog
         if (watchdog.is_armed or not watchdog.problem) if watchdog else "watchdog" in self.facts:
             self.files["/dev/watchdog"] = ""
 
     def _enable(self, startup: Startup, survey: Records) -> list[str]:
-        """Write the preset, and return the paths at which its units may be."""
+        """Add a systemd preset file that enables the host's units, and return the possible paths of their files."""
         units = [*startup.enabled, *startup.by_hand]
         if not units:
             raise HostError(
@@ -113,19 +117,19 @@ class CollectedHost:
         observed = self.live.facts.units
         paths += [
             f"{UNIT_DIRECTORIES[0]}/{unit.name}.service" for unit in observed
-        ]  # a script may start these
+        ]  # include disabled units, because a script may start them
         paths += [path for path in survey["drop-in"] if path.rpartition(".d/")[0] in paths]
         return paths + [path for unit in observed if unit.name in units for path in unit.files]
 
     def _stack_host(self, listed: Iterable[str] = ()) -> StackHost:
-        """Return the host as a lab would see it. listed: paths of files that exist, but are not copied yet."""
+        """Return the host as a lab would see it. `listed` are paths that exist on the host, but are not copied yet."""
         texts = dict.fromkeys(listed, "") | self.files
         host = StackHost(self.name, [], files={path: HostFile(encoded(text)) for path, text in texts.items()})
         supply_units(host)
         return host
 
     def _configurations(self, listed: Collection[str]) -> set[str]:
-        """Return the files that the processes read, and those that a service reads unless it is told otherwise."""
+        """Return the paths of the configuration files that the running processes use, and of the services' defaults."""
         paths = {path for process in self.live.facts.processes for path in process.files}
         existing = (path for path in (*listed, *paths) if not _NEVER.fullmatch(path))
         services = services_of(self._stack_host(existing))
@@ -174,7 +178,7 @@ class CollectedHost:
                 self.files[re.sub(r"^/(?=(lib|s?bin)/)", "/usr/", path)] = text
 
     async def _follow_all(self) -> None:
-        """Copy the files that the copied ones name, and so on."""
+        """Copy the files that the copied files refer to, recursively, up to `DEPTH_MAX` levels."""
         for _ in range(DEPTH_MAX):
             new = {path: self._statements(path) for path in self.files.keys() - self._followed}
             self._followed |= new.keys()
@@ -182,7 +186,10 @@ class CollectedHost:
         self.lacking += [f"the files that {path} names" for path in self.files.keys() - self._followed]
 
     def _statements(self, path: str) -> str:
-        """Return a file without its comments, and a unit with its specifiers replaced for each instance."""
+        """Return a file's text without comments.
+
+        In a unit file, specifiers such as %i are expanded for each instance.
+        """
         if not (found := re.fullmatch(r".*/systemd/system/([^/]+)\.service(\.d/.*)?", path)):
             return uncommented(self.files[path])
         stem, lines = found[1], []
@@ -202,7 +209,7 @@ class CollectedHost:
         return "\n".join(lines)
 
     async def _follow(self, texts: Mapping[str, str]) -> None:
-        """Copy the files that some texts name. texts: by the path of their file."""
+        """Copy the files that `texts` refer to. `texts` maps the path of each file to its text."""
         named: set[str] = set()
         included: set[str] = set()
         commands = {posixpath.basename(path): path for path in self.facts.get("commands", "").split()}
@@ -242,13 +249,17 @@ class CollectedHost:
             await self._copy(_companions(["pgbackrest"], listed))
         await self._follow_all()
         if not any(service.program == "postgres" and service.config in self._in_data for service in services):
-            for path in sorted(self._in_data):  # the lab creates this data directory, which must start empty
+            # Drop files in a data directory, which must start empty in the lab.
+            for path in sorted(self._in_data):
                 text = self.files.pop(path, "")
                 if path.endswith(".auto.conf") and re.search(r"(?m)^(?!primary_)\w", text):
                     self.lacking.append(f"the ALTER SYSTEM settings in {path}")
 
     async def _read_versions(self, services: Sequence[HostService]) -> None:
-        """Take a running program's version from its process, because its package may have been upgraded since."""
+        """Record the version of each program.
+
+        A running program's version comes from its process, because its package may have been upgraded since it started.
+        """
         running = {
             process.program: process.version for process in self.live.facts.processes if process.version
         }
@@ -268,7 +279,7 @@ class CollectedHost:
         self.versions |= running
 
     def _note_startup(self, startup: Startup) -> None:
-        """List the enabled services that were stopped, and the running ones that no enabled one starts."""
+        """Record which units are enabled, which of those were stopped, and which running ones do not start at boot."""
         self.files[COLLECTED_PRESET] = "".join(f"enable {name}.service\n" for name in startup.enabled)
         at_boot = {service.unit.name for service in services_of(self._stack_host())}
         by_hand = [name for name in startup.by_hand if name not in at_boot]
@@ -290,7 +301,7 @@ class CollectedHost:
             self.lacking.append("Patroni's live settings, which may differ from bootstrap.dcs")
         self._in_data -= {posixpath.join(places[0], name) for name in _KEPT_BY_PATRONI}
         usual = [f"{home}/pgpass" for home in self.facts.get("homes", "").split()]
-        for path in (str(settings["pgpass"].value), *usual):  # Patroni writes it
+        for path in (str(settings["pgpass"].value), *usual):  # Patroni generates this file, so leave it out
             self.files.pop(path, None)
             self._asked.add(path)
             self.notes = [note for note in self.notes if not note.startswith(f"left out {path}:")]

@@ -50,7 +50,7 @@ async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost],
     observed = await observe(surveyed)
     hosts = [CollectedHost(live) for live in surveyed]
     await together(host.read() for host in hosts)
-    # A repmgr witness is a primary too, but no standby streams from it.
+    # Put the primary first. A repmgr witness also looks like a primary, but it has no WAL sender.
     return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
 
 

@@ -1,4 +1,4 @@
-"""Decides, from what was observed, which of a host's services a lab starts, and which a reboot does."""
+"""Decides which of a collected host's services a lab starts at first, and which also start after a reboot."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _OWN_POSTGRES: Final = "postgresql-by-hand"
 
 @dataclass(slots=True)
 class Startup:
-    """Names of units.
+    """The systemd units of a collected host, grouped by how they start.
 
     Attributes:
-        enabled: Those that start at boot.
-        stopped: Those of them that were not running.
-        by_hand: Those that were running without being enabled. An enabled unit may still start them.
-        units: The text of a unit, by its path, for a server that was started without one.
+        enabled: The names of the units that start at boot.
+        stopped: The names of the enabled units that were not running.
+        by_hand: The names of the units that were running without being enabled. An enabled unit may still start them.
+        units: Generated unit files, by path, for a PostgreSQL server that was started without a unit.
     """
 
     enabled: list[str] = field(default_factory=list)
@@ -31,7 +31,10 @@ class Startup:
 
 
 def startup_of(host: LiveHost) -> Startup:
-    """Return a host's services. One that its condition or its own switch keeps from running is left out."""
+    """Return how a host's services start.
+
+    A unit is left out if a systemd condition or the program's own configuration keeps it from running.
+    """
     facts, startup = host.facts, Startup()
     running = {unit.name for unit in facts.units if unit.state == "running"}
     for service in filter(lambda process: _lacks_unit(host, process), host.services):
@@ -40,7 +43,7 @@ def startup_of(host: LiveHost) -> Startup:
         else:
             startup.by_hand.append(_supplied_unit(service, startup))
     for unit in facts.units:
-        # Debian's postgresql.service exits once it has started the units of the clusters.
+        # An exited unit can still count as started: Debian's postgresql.service exits after starting the clusters.
         is_done = unit.state == "exited" and (not unit.program or facts.runs(unit.program))
         if unit.name in running or is_done:
             (startup.enabled if unit.is_enabled else startup.by_hand).append(unit.name)
@@ -59,7 +62,8 @@ def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
         unit.program == "patroni" and unit.is_enabled and unit.state in ("stopped", "failed")
         for unit in host.facts.units
     ):
-        return False  # its Patroni has died, and only Patroni could build it in a lab
+        # Patroni started this server and then died. In a lab, only Patroni can create the server.
+        return False
     return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)
 
 

@@ -1,1 +1,1 @@
-"""Code that runs on a sealed host. It starts at every boot, so it imports little."""
+"""The programs that run on a sealed host. They start at every boot, so they keep their imports small."""

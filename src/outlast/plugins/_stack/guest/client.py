@@ -1,6 +1,8 @@
-"""A host's sudo, systemctl and their kin: passes its arguments and open files to the host's init.
+"""The stand-in for sudo, systemctl and similar commands on a sealed host.
 
-A copy runs as a script, so it imports nothing of Outlast. Importing json and socket would triple its start-up time.
+It sends its arguments and standard streams to the host's init process, which carries out the command. This file is
+copied to the host and runs there as a script, so it imports nothing from Outlast. It also avoids json and socket, which
+would triple its start-up time.
 """
 
 import _socket
@@ -11,7 +13,11 @@ CONTROL = "run/outlast/control"
 
 
 def main() -> int:
-    """Return the command's exit status. A copy named ``enter`` lies beside the host's root, outside the seal."""
+    """Send the command to the host's init process, and return its exit status.
+
+    Outlast calls this script from outside the sandbox under the name ``enter``. That copy is next to the host's root
+    directory.
+    """
     directory, _, name = sys.argv[0].rpartition("/")
     request: dict[str, object] = {"argv": [name, *sys.argv[1:]], "cwd": "/", "env": {}}
     if name != "enter":
@@ -29,7 +35,10 @@ def main() -> int:
 
 
 def forked() -> int:
-    """Run as a fork of the host's agent, which saves starting an interpreter. The first argument is a copy's path."""
+    """Run `main` in a fork of the host's agent, which saves starting an interpreter.
+
+    The first argument is the path of the installed script that this call stands in for.
+    """
     del sys.argv[0]
     return main()
 

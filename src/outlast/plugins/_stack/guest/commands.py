@@ -1,4 +1,7 @@
-"""The commands that a host's init carries out for ``client.py``. sudo and su allow everything."""
+"""Implements sudo, systemctl and the other commands that ``client.py`` sends to a host's init process.
+
+sudo and su check no permissions.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +39,9 @@ _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 
 
 def power_cycle(*, reboots: bool) -> NoReturn:
-    """End the host at once. Its links go down first, so that no peer sees its connections close."""
-    from outlast.net.rtnetlink import RtNetlink  # here, like the next: most boots end otherwise
+    """Power off or reset the host at once. Its network links go down first, so no peer sees a connection close."""
+    # Imported here, like the next module, because most boots never need them.
+    from outlast.net.rtnetlink import RtNetlink
     from outlast.plugins._stack.guest.firmware import RESET_STATUS
 
     with contextlib.suppress(OSError), RtNetlink() as network:
@@ -47,7 +51,7 @@ def power_cycle(*, reboots: bool) -> NoReturn:
 
 
 async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) -> int:
-    """Return a command's exit status."""
+    """Carry out a command for a client, and return its exit status."""
     name, *arguments = argv
     try:
         match name:
@@ -60,11 +64,11 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
             case "ssh-session":
                 line = caller.env.get("SSH_ORIGINAL_COMMAND")
                 shell = ["bash", "-c", line] if line else ["bash", "-l"]
-                # Without a terminal, a command goes on when its connection ends.
+                # As with sshd without a terminal, the command keeps running if the connection ends.
                 return await processes.exit_of(
                     processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~"))
                 )
-            case "systemctl" | "service":  # a job goes on even if it ends its caller
+            case "systemctl" | "service":  # the job is shielded, because it may stop its own caller
                 words = arguments if name == "systemctl" else arguments[::-1]
                 status, text = await asyncio.shield(_systemctl(manager, words))
                 os.write(caller.streams[1], b"" if {"-q", "--quiet"} & set(words) else text.encode())
@@ -79,7 +83,7 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
 
 
 async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) -> int:
-    """Carry out a request of Outlast's, which has the arguments of sudo."""
+    """Carry out a request from Outlast itself. The arguments have sudo's form: ``-u USER -- COMMAND``."""
     match arguments:
         case ["-u", _, "--", "outlast-stop", *kept]:
             return int(not await manager.shut_down(kept))
@@ -102,7 +106,7 @@ async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) 
 
 
 def _power_off(manager: ServiceManager, name: str, arguments: list[str]) -> int:
-    """Reboot or halt, after stopping the services unless it is forced."""
+    """Reboot or halt the host. The services are stopped first, unless the command has ``--force``."""
     if name == "shutdown" and not {"now", "+0", "0"} & set(arguments):
         raise getopt.GetoptError("a time other than now")
     log("systemd", f"WARNING: {name} was called")

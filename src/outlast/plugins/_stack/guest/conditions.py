@@ -9,13 +9,13 @@ from outlast.plugins._deployment.formats.units import CONDITIONS, Unit
 
 
 def unmet_condition(unit: Unit, kind: str) -> str:
-    """Return the directive that keeps a unit from starting, or "". kind: ``Condition`` or ``Assert``."""
+    """Return the directive that keeps a unit from starting, or "". `kind` is ``Condition`` or ``Assert``."""
     results = {
         f"{kind}{test}={value}": _holds(test, Path(value.lstrip("|!"))) != value.lstrip("|").startswith("!")
         for test in CONDITIONS
         for value in unit.all(kind + test)
     }
-    # Of the conditions that start with a pipe, one is enough.
+    # Conditions that start with "|" are alternatives: only one of them has to hold.
     is_triggered = any(holds for line, holds in results.items() if "=|" in line)
     return next(
         (line for line, holds in results.items() if not holds and not ("=|" in line and is_triggered)), ""

@@ -1,4 +1,7 @@
-"""Boots a sealed host, keeps its logs out of its reach, and boots it again after a reset. Runs outside the seal."""
+"""Boots a sealed host, writes its logs, and boots it again after a reset.
+
+This code runs outside the sandbox, so the host's programs cannot alter the logs.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +23,17 @@ from outlast.plugins._stack.guest.seal import SealPlan, seal
 PLAN: Final = "seal.json"
 ROOT: Final = "root"
 BOOTS: Final = "boots"
-"""A file that grows by one byte at each boot."""
+"""The name of a file whose size counts the host's boots: each boot appends one byte."""
 RESET_STATUS: Final = 75
 REBOOT_S: Final = 10.0
-"""About as long as a virtual machine takes. A quicker reboot would end a manager's wait for the host too early."""
+"""The seconds from a reset to the next boot, about as long as a virtual machine takes.
+
+A quicker reboot would bring the host back before the cluster manager has given up on it.
+"""
 STAY_OFF: Final = "stay-off"
 """While this file exists, a host that was reset does not boot."""
 LOG_BYTES_MAX: Final = 64 << 20
-"""For all logs of one boot."""
+"""The most bytes that are written to all of a host's logs during one boot."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _OWN_TIME: Final = re.compile(r"^\[?\d{4}-\d\d-\d\d[ T][\d:.,]+(?:Z| (?:UTC|GMT))?\]?:? ")
 _OF_POSTGRESQL: Final = re.compile(r"\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|STATEMENT):  ")
@@ -86,7 +92,7 @@ def _configure_network(plan: SealPlan) -> None:
 
 
 def _keep_logs(reader: int) -> None:
-    """Append each line ``NAME<tab>TEXT`` to that log, with the machine's time."""
+    """Read lines of the form ``NAME<tab>TEXT``, and append each TEXT to the log NAME with this machine's time."""
     size = 0
     with os.fdopen(reader, errors="replace") as lines:
         while line := lines.readline(8192):

@@ -1,4 +1,8 @@
-"""Process 1 of a sealed host: services, logs, the watchdog, and the commands that need a change of user."""
+"""The init process (PID 1) of a sealed host, the sandbox that runs the user's files.
+
+It starts the services, collects their logs, emulates the watchdog device, and carries out commands such as sudo and
+systemctl.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +27,21 @@ from outlast.plugins._stack.guest.manager import ServiceManager
 
 SETTINGS: Final = "/etc/outlast/init.json"
 INSTALLED: Final = "/etc/outlast/installed"
-"""Until this file exists, Outlast starts the services, in the order of a first installation."""
+"""A marker file. Until it exists, Outlast starts the services itself, in the order of a first installation."""
 BOOTED: Final = "run/outlast/booted"
-"""Exists once the services of this boot have started or failed."""
+"""A marker file that is created once all services of this boot have started or failed."""
 _WATCHDOG: Final = Path("/dev/watchdog")
 
 
 class InitSettings(TypedDict):
-    """directories, links: made at each boot. logs: patterns of files to follow. port: PostgreSQL's, or 0."""
+    """The content of the `SETTINGS` file, which configures the init process.
+
+    Attributes:
+        directories: The directories to create at each boot.
+        links: The target of each symlink to create at each boot, by the link's path.
+        logs: Glob patterns for the log files to follow.
+        port: PostgreSQL's port, or 0 if the host has no server.
+    """
 
     directories: list[str]
     links: dict[str, str]
@@ -49,7 +60,7 @@ async def _serve(settings: InitSettings) -> None:
     loop, manager = asyncio.get_running_loop(), ServiceManager()
     loop.add_signal_handler(signal.SIGCHLD, processes.reap)
     for directory in ("/run/outlast", *settings["directories"]):
-        with contextlib.suppress(OSError):  # the program that needs it will complain
+        with contextlib.suppress(OSError):  # a program that needs the directory reports the error
             Path(directory).mkdir(parents=True, exist_ok=True)
     for path, target in settings["links"].items():
         with contextlib.suppress(OSError):
@@ -58,7 +69,8 @@ async def _serve(settings: InitSettings) -> None:
         _serve_watchdog()
     if settings["port"]:
         await _serve_loopback(settings["port"])
-    is_installed = Path(INSTALLED).exists()  # Outlast creates it as soon as it sees the socket
+    # Check this before binding the socket, because Outlast creates the file as soon as the socket exists.
+    is_installed = Path(INSTALLED).exists()
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
     listener.bind(f"/{CONTROL}")
     listener.listen(64)
@@ -114,7 +126,10 @@ async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
 
 
 def _serve_watchdog() -> None:
-    """Serve the pipe that stands for the device: ``Ctimeout=N`` sets it, ``V`` disarms it, and all else feeds it."""
+    """Emulate /dev/watchdog with a named pipe.
+
+    Writing ``Ctimeout=N`` sets the timeout, ``V`` disarms the watchdog, and any other write is a keepalive.
+    """
     loop, pipe = asyncio.get_running_loop(), os.open(_WATCHDOG, os.O_RDWR)
     timeout_s = 60.0
     timer: asyncio.TimerHandle | None = None
@@ -127,7 +142,7 @@ def _serve_watchdog() -> None:
         nonlocal timeout_s, timer
         orders = os.read(pipe, 4096)
         if timer is not None:
-            if timer.when() < time.monotonic():  # the host was frozen
+            if timer.when() < time.monotonic():  # the deadline passed while the host was frozen
                 expire()
             timer.cancel()
         timeout_s = float([timeout_s, *re.findall(rb"Ctimeout=(\d+)", orders)][-1])
@@ -137,7 +152,7 @@ def _serve_watchdog() -> None:
 
 
 async def _serve_loopback(port: int) -> None:
-    """Let Outlast reach PostgreSQL as a client on 127.0.0.1, for a pg_hba.conf that admits nothing else."""
+    """Relay a Unix socket to PostgreSQL on 127.0.0.1, so that Outlast can log in if pg_hba admits only loopback."""
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):

@@ -1,4 +1,4 @@
-"""Sends what a host's programs print, write to syslog or append to log files to the firmware."""
+"""Forwards the output, syslog messages and log files of a host's programs to ``firmware.py``, which stores them."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from outlast.plugins._deployment.formats.units import Unit
 
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"
-"""The log that gets the name of each unit's log when the unit has failed for good."""
+"""The name of the log that lists the units that have failed permanently. Each line is the name of a unit's log."""
 UNSUPPORTED: Final = "unsupported"
-"""The log of commands that may work in production and do not here."""
+"""The name of the log that lists commands that the lab does not support, although they may work in production."""
 _NOT_FOUND: Final = re.compile(r"(\S+: command not found|(?<=\d: )\S+: not found)$")
 _NAMES: Final = {
     **{name: name for name in ("pgbouncer", "pgpool", "haproxy", "keepalived", "etcd", "patroni")},
@@ -29,13 +29,16 @@ _NAMES: Final = {
 
 
 def log_name(*hints: str) -> str:
-    """Return the log for a unit, a syslog tag or the parts of a path, under the name that the log rules use."""
+    """Return the name of the log for a unit name, a syslog tag or the parts of a path.
+
+    A known program gets the standard name that the log rules expect, such as "postgresql".
+    """
     known = (name for hint in hints for part, name in _NAMES.items() if part in hint.lower())
     return next(known, re.sub(r"[^\w-]", "_", hints[0])[:60])
 
 
 def unit_log(unit: Unit) -> str:
-    """Return a unit's log. Its program decides, because a unit can have any name."""
+    """Return the name of a unit's log. A known program in ExecStart decides, because a unit can have any name."""
     program = Path("".join(unit.get("ExecStart").split()[:1])).name
     return log_name(program if program in _NAMES else unit.name)
 
@@ -50,7 +53,7 @@ def log(name: str, text: str) -> None:
 
 @cache
 def output_of(name: str) -> int:
-    """Return a pipe that leads to a log."""
+    """Return the write end of a pipe whose lines are forwarded to the log `name`."""
     reader, writer = os.pipe()
     rest = b""
 

@@ -1,7 +1,8 @@
-"""Starts, stops and restarts services as their units say.
+"""A small stand-in for systemd: starts, stops and restarts services according to their unit files.
 
-systemd needs a writable cgroup and several user ids, and its stand-ins switch users with setuid. A host that an
-ordinary user makes has neither. ``unit_differences.py`` reports the directives that this manager ignores.
+Real systemd needs a writable cgroup and several user IDs, and the existing replacements switch users with setuid. A
+sandbox that an unprivileged user creates has neither. ``unit_differences.py`` reports the directives that this manager
+ignores.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ def _unit_files() -> list[str]:
 
 
 async def _end(left: Callable[[], list[int]], number: int, timeout_s: float | None) -> None:
-    """Signal some processes, and wait until none is left or the time is up."""
+    """Signal the processes that `left` returns, and wait until they have all exited or the timeout expires."""
     processes.kill(left(), number)
     processes.kill(left(), signal.SIGCONT)
     deadline = time.monotonic() + (timeout_s or float("inf"))
@@ -72,20 +73,28 @@ def _starts_after(unit: Unit, other: Unit) -> bool:
 
 
 def _is_postgres_ready(pid: int) -> bool:
-    """Return whether a process is a PostgreSQL that would notify systemd now. Not every build can."""
+    """Return whether a process is a PostgreSQL server that is ready, according to its postmaster.pid.
+
+    This replaces the readiness notification to systemd, which not every PostgreSQL build can send.
+    """
     lines = _read(f"/proc/{pid}/cwd/postmaster.pid").splitlines()
     return lines[:1] == [str(pid)] and "".join(lines[7:8]).strip() in ("ready", "standby")
 
 
 class _ExitedError(Exception):
-    """A command of a unit failed."""
+    """Raised when one of a unit's commands exits with a non-zero status."""
 
     def __init__(self, status: int) -> None:
         self.status = status
 
 
 class UnitSupervisor:
-    """One service. state: as ``systemctl is-active`` prints it. is_held: a fault keeps it from restarting."""
+    """Runs one service, and restarts it as its unit file specifies.
+
+    Attributes:
+        state: The service's state, as ``systemctl is-active`` prints it.
+        is_held: Whether a fault has turned off automatic restarts until the next explicit start.
+    """
 
     def __init__(self, unit: Unit, mark: int) -> None:
         self.unit, self.state, self.pid, self.is_held = unit, "inactive", 0, False
@@ -98,7 +107,7 @@ class UnitSupervisor:
         asyncio.get_running_loop().add_reader(self._notices, self._notified)
 
     async def start(self) -> bool:
-        """Start it unless it runs, and return whether that worked."""
+        """Start the service unless it is already running, and return whether that succeeded."""
         async with self._lock:
             self.is_held = False
             if self._task is None or self._task.done():
@@ -114,7 +123,7 @@ class UnitSupervisor:
         return await asyncio.shield(self._started) or self.state == "active"
 
     async def stop(self) -> bool:
-        """Stop it, and wait for that."""
+        """Stop the service, and wait until it has stopped."""
         async with self._lock:
             if self._task is not None and self._task.cancel():
                 await asyncio.wait({self._task})
@@ -131,7 +140,7 @@ class UnitSupervisor:
         return False
 
     def environment(self) -> dict[str, str]:
-        """Return the variables that its unit sets."""
+        """Return the environment variables that the service's unit sets."""
         return self.unit.environment(_read)
 
     def _notified(self) -> None:
@@ -180,7 +189,7 @@ class UnitSupervisor:
             await asyncio.sleep(delay_s)
 
     async def _serve(self) -> int:
-        """Start it once, and return its exit status."""
+        """Run the service once, from its start to its exit, and return its exit status."""
         unit, kind = self.unit, self.unit.get("Type", "simple")
         for key, parent in _DIRECTORIES.items():
             for name in " ".join(unit.all(key)).split():
@@ -262,7 +271,11 @@ class UnitSupervisor:
 
 
 class ServiceManager:
-    """The services of a host, and the relations between them. power_off: a reboot or halt that has begun."""
+    """Manages all services of a host, and the dependencies between them.
+
+    Attributes:
+        power_off: The task of a reboot or halt that has begun, or None.
+    """
 
     def __init__(self) -> None:
         self._services: dict[str, UnitSupervisor] = {}
@@ -284,12 +297,12 @@ class ServiceManager:
         return self._services.get(name)
 
     def reread(self) -> None:
-        """Read the units again."""
+        """Read the unit files again, as ``systemctl daemon-reload`` does."""
         for name, service in self._services.items():
             service.unit = load_unit(name, _unit_files(), _read, os.uname().nodename) or service.unit
 
     def dependents(self, name: str, *keys: str) -> list[str]:
-        """Return the running services that name another in one of some directives."""
+        """Return the active services that list the unit `name` in one of the directives `keys`, such as ``PartOf``."""
         return [
             key
             for key, service in self._services.items()
@@ -297,10 +310,13 @@ class ServiceManager:
         ]
 
     async def start(self, names: Iterable[str], without: Collection[str] = ()) -> bool:
-        """Start services and those that they want, in their order. Return whether the named ones started."""
+        """Start services and their dependencies in dependency order, except the units in `without`.
+
+        Return False if one of the services in `names` failed to start.
+        """
         asked = list(names)
         wanted, services = list(asked), {}
-        for name in wanted:  # grows while it is walked
+        for name in wanted:  # the loop appends each service's dependencies to `wanted`
             service = self.find(name)
             if service and service.unit.names.isdisjoint(without) and service.unit.name not in services:
                 services[service.unit.name] = service
@@ -309,7 +325,8 @@ class ServiceManager:
         async def start(name: str, service: UnitSupervisor) -> bool:
             for key, other in services.items():
                 if _starts_after(service.unit, other.unit):
-                    await asyncio.wait({jobs[key]}, timeout=2 * TIMEOUT_S)  # the order may have a cycle
+                    # The timeout breaks a dependency cycle.
+                    await asyncio.wait({jobs[key]}, timeout=2 * TIMEOUT_S)
                     if key in service.unit.related("Requires") and other.state == "failed":
                         return False
             is_going_down = self._shutdown is not None and not self._shutdown.done()
@@ -320,9 +337,9 @@ class ServiceManager:
         return all(results.get(name, True) for name in asked)
 
     async def stop(self, name: str) -> list[str]:
-        """Stop a service after those that depend on it, and return them all."""
+        """Stop a service after the services that depend on it, and return the names of all that were stopped."""
         names = [name]
-        for unit_name in names:  # grows while it is walked
+        for unit_name in names:  # the loop appends each service's dependents to `names`
             names += [
                 other for other in self.dependents(unit_name, "Requires", "PartOf") if other not in names
             ]
@@ -335,7 +352,11 @@ class ServiceManager:
         return [name for name, service in self._services.items() if service.state == "failed"]
 
     async def start_enabled(self, without: Collection[str]) -> None:
-        """Abandon a shutdown, and start the enabled services. Without a shutdown, one-time jobs do not run again."""
+        """Start the enabled services, except the units in `without`.
+
+        A shutdown is cancelled first, unless the host is rebooting or halting. One-shot jobs run again only after such
+        a shutdown.
+        """
         done = [
             name
             for name, service in self._services.items()
@@ -347,7 +368,10 @@ class ServiceManager:
         await self.start(["ssh", *self.enabled()], without=[*without, *done])
 
     async def shut_down(self, kept: Collection[str] = ()) -> bool:
-        """Stop all services but some, even if the caller goes away. Return False if that was abandoned."""
+        """Stop all services except `kept`, and return False if the shutdown was cancelled.
+
+        The shutdown continues even if the caller is cancelled.
+        """
         if self._shutdown is None or self._shutdown.done():
             self._shutdown = asyncio.create_task(self._stop_all(kept))
         (shutdown,), _ = await asyncio.wait({self._shutdown})
@@ -356,7 +380,7 @@ class ServiceManager:
     async def _stop_all(self, kept: Collection[str]) -> None:
         async def stop(service: UnitSupervisor) -> None:
             if later := [job for other, job in jobs.items() if _starts_after(other.unit, service.unit)]:
-                await asyncio.wait(later, timeout=2 * TIMEOUT_S)  # the order may have a cycle
+                await asyncio.wait(later, timeout=2 * TIMEOUT_S)  # the timeout breaks a dependency cycle
             await asyncio.shield(service.stop())
 
         jobs = {

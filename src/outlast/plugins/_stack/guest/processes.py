@@ -16,17 +16,31 @@ from typing import Final
 from outlast.hosts.agent import syscalls
 
 SSH_USER: Final = "outlast-ssh"
-"""sshd runs as this user, and sees a passwd in which every name has its id: it cannot change users here."""
+"""The user that sshd runs as.
+
+sshd cannot switch users in the sandbox, so it sees an /etc/passwd in which every name has this user's ID.
+"""
 _MARK: Final = 10
-"""RLIMIT_LOCKS, which Linux ignores. Children inherit it, so it marks a unit's processes as a cgroup would."""
+"""The number of RLIMIT_LOCKS, the resource limit that tags each process with the number of its unit.
+
+Linux ignores this limit, and children inherit it, so it groups a unit's processes as a cgroup would.
+"""
 _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
-"""Programs that would drop root by themselves, and notice that this has no effect."""
+"""Programs that are started as postgres instead of root.
+
+They would drop root privileges by themselves, and notice that setuid has no effect in the sandbox.
+"""
 _exits: dict[int, asyncio.Future[int]] = {}
 
 
 @dataclass(frozen=True, slots=True)
 class Launch:
-    """How to start a program. streams: stdin, stdout and stderr. mark: the number of its unit, or 0."""
+    """The settings with which a program is started.
+
+    Attributes:
+        streams: The file descriptors for stdin, stdout and stderr.
+        mark: The number of the unit that the program belongs to, or 0.
+    """
 
     streams: Sequence[int]
     user: str = "root"
@@ -36,7 +50,7 @@ class Launch:
 
 
 def spawn(argv: Sequence[str], launch: Launch) -> int:
-    """Start a program in a session of its own, and return its pid. One that cannot start exits with 127."""
+    """Start a program in a new session, and return its PID. The child exits with 127 if the program cannot run."""
     if pid := os.fork():
         _exits[pid] = asyncio.get_running_loop().create_future()
         return pid
@@ -68,7 +82,10 @@ def _become(argv: Sequence[str], launch: Launch) -> None:
 
 
 def exit_of(pid: int) -> asyncio.Future[int]:
-    """Return the exit status of a child or an orphan; -n for signal n. Call it before the next ``await``."""
+    """Return a future for the exit status of a child or an adopted orphan. The status is -n after signal n.
+
+    Call this before the next ``await``. Otherwise the process may be reaped first, and its status lost.
+    """
     return asyncio.shield(_exits.setdefault(pid, asyncio.get_running_loop().create_future()))
 
 
@@ -99,18 +116,18 @@ def mark_of(pid: int) -> int:
 
 
 def marked(mark: int) -> list[int]:
-    """Return a unit's processes, the oldest first."""
+    """Return the PIDs of the unit with the number `mark`, in ascending order, so usually the oldest first."""
     return sorted(pid for path in Path("/proc").glob("[0-9]*") if mark_of(pid := int(path.name)) == mark)
 
 
 def all_except(marks: Collection[int]) -> list[int]:
-    """Return every process but the init and those of some units."""
+    """Return the PIDs of all processes except init and the processes of the units numbered in `marks`."""
     pids = (int(path.name) for path in Path("/proc").glob("[0-9]*"))
     return [pid for pid in pids if pid != 1 and mark_of(pid) not in marks]
 
 
 def kill(pids: Iterable[int], number: int) -> None:
-    """Signal the processes that still exist. 0 stands for no process."""
+    """Send a signal to each process that still exists. A PID of 0 is skipped."""
     for pid in filter(None, pids):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)

@@ -1,4 +1,4 @@
-"""Turns the first process of new mount and PID namespaces into a sealed host, and proves the seal.
+"""Sets up the sandbox of a sealed host (its *seal*) in new mount and PID namespaces, and verifies the isolation.
 
 The seal guards against accidents, such as a script that deletes ``/`` or calls production. It is not meant to contain
 an attacker. Sources: pivot_root(2), capabilities(7), seccomp(2), and the kernel's overlayfs documentation.
@@ -29,16 +29,17 @@ from outlast.hosts.agent.syscalls import (
 
 
 class SealPlan(TypedDict):
-    """What a host is made of.
+    """The mounts and the network of a sealed host.
 
     Attributes:
-        layers: The directories that make up ``/usr`` below the host's own, the first on top.
-        visible: The machine's paths that the host may read: Python, PostgreSQL and a few tables in /etc.
-        own: Directories below /usr that hold only the host's files, and are writable.
-        shared: The directories that all hosts share, each with its source, which must be in memory.
-        network: The commands of ``ip -batch`` that configure the interface.
-        outside: The network namespace of the user's machine.
-        is_sparse: Whether files get their space only when they are written. etcd reserves 128 MB, here of memory.
+        layers: The overlay directories that form ``/usr`` beneath the host's own files, topmost first.
+        visible: The paths on this machine that the host may read: Python, PostgreSQL and a few tables in /etc.
+        own: The directories below /usr that hold only the host's files, and are writable.
+        shared: The source of each directory that all hosts share, by mount point. A source must be on a tmpfs.
+        device: The name of the network interface.
+        network: The commands for ``ip -batch`` that configure the interface.
+        outside: The ID of this machine's network namespace, which the host must not share.
+        is_sparse: Whether fallocate does nothing. etcd preallocates 128 MB, which here would take memory.
     """
 
     layers: list[str]
@@ -55,17 +56,20 @@ SYSTEM_CALLS: Final = {
     "x86_64": (155, (92, 93, 94, 105, 106, 113, 114, 116, 117, 119, 122, 123, 260)),
     "aarch64": (41, (54, 55, 143, 144, 145, 146, 147, 149, 151, 152, 159)),
 }
-"""By architecture: pivot_root, and the calls that change a user, a group or an owner."""
+"""System call numbers by architecture: that of pivot_root, and those that change a user, a group or a file's owner."""
 _FALLOCATE: Final = {"x86_64": 285, "aarch64": 47}
 _KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
-"""Files, signals, users, the host's own network and chroot; not mounts, devices, modules or the clock."""
+"""The Linux capabilities that a sealed host keeps.
+
+They cover files, signals, users, the host's own network and chroot, but not mounts, devices, modules or the clock.
+"""
 _CAP_SYS_ADMIN, _PR_SET_SECCOMP, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 22, 23, 24, 2
 _SYSCTLS: Final = "net.ipv4.ip_unprivileged_port_start=0\nnet.ipv4.ping_group_range=0 0\n"
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
-    """Make root this process's whole file system. Raises OSError, also if the seal does not hold."""
+    """Confine this process to the directory `root`. Raises OSError if that fails or the isolation check finds a gap."""
     set_read_only(str(root), False, recursive=False)
     os.chdir(root)
     for name in ("run", "tmp"):
@@ -90,7 +94,12 @@ def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
 
 
 def breaches(canary: Path, outside: str) -> list[str]:
-    """Return each way in which this process can reach the machine. canary: a path that exists there."""
+    """Return each way in which this process can still reach the machine outside the sandbox.
+
+    Args:
+        canary: A path that exists only outside the sandbox.
+        outside: The ID of the machine's network namespace.
+    """
     routes = [line.split()[1] for line in Path("/proc/net/route").read_text().splitlines()]
     mounts = [line.split() for line in Path("/proc/self/mounts").read_text().splitlines()]
     found = {
@@ -112,7 +121,7 @@ def _call(result: int, what: str) -> None:
 
 
 def _place(path: str, *, is_directory: bool = True) -> str:
-    """Create a mount point below the current directory. The host may have replaced it with a link."""
+    """Create a mount point below the current directory. Raises OSError if a symlink leads out of that directory."""
     place = Path(path.lstrip("/"))
     if not place.resolve().is_relative_to(Path.cwd()):
         raise OSError(f"{path} leads out of the host")
@@ -160,16 +169,17 @@ def _mount_devices() -> None:
 
 def _mount_kernel(first_pid: int) -> None:
     mount("proc", _place("/proc"), "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    with contextlib.suppress(PermissionError):  # a container may hide parts of it, and few programs need it
+    # Mounting sysfs fails in a container that masks parts of it. Few programs need it.
+    with contextlib.suppress(PermissionError):
         mount("sysfs", _place("/sys"), "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    # A stale pid file must not name a process of the new boot.
+    # Start each boot at a different PID, so that a stale PID file does not match a process of the new boot.
     Path("proc/sys/kernel/ns_last_pid").write_text(str(first_pid))
     files = [*sorted(Path("etc").glob("sysctl.d/*.conf")), *Path("etc").glob("sysctl.conf")]
     text = "\n".join(
         [_SYSCTLS, *(file.read_text(errors="replace") for file in files if not file.is_symlink())]
     )
     for name, value in re.findall(r"^\s*-?(net\.ipv[46]\.[\w.-]+)\s*=(.*)", text, re.MULTILINE):
-        with contextlib.suppress(OSError):  # not a setting of one namespace
+        with contextlib.suppress(OSError):  # the setting may not exist inside a network namespace
             Path("proc/sys", name.replace(".", "/")).write_text(value.strip())
     for path in ("proc/sys", "proc/sysrq-trigger", "proc/irq", "proc/bus", "proc/fs"):
         if Path(path).exists():
@@ -181,7 +191,11 @@ def _mount_kernel(first_pid: int) -> None:
 
 
 def _succeed_without_effect(calls: tuple[int, ...]) -> None:
-    """All users of a host share one id. Without this, keepalived cannot run a check script and reports success."""
+    """Install a seccomp filter that makes the system calls `calls` return success without doing anything.
+
+    All users of a host share one real ID, so calls such as setuid would fail. keepalived would then skip its check
+    script and report success.
+    """
     load_number, jump_if_equal, answer, allow, error_zero = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
     tests = [(jump_if_equal, len(calls) - place, 0, call) for place, call in enumerate(calls)]
     steps = [(load_number, 0, 0, 0), *tests, (answer, 0, 0, allow), (answer, 0, 0, error_zero)]

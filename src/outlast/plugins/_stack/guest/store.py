@@ -1,4 +1,7 @@
-"""Questions to the DCS member on a host. They run in the host's network, outside its seal, and need no login."""
+"""Queries the DCS member on a host.
+
+Each public function runs as a program in the host's network namespace, outside the sandbox, and needs no DCS login.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +26,16 @@ _QUESTIONS: Final = {
 
 
 def ports() -> int:
-    """Print the ports on which it listens. argv: the program, and its pids."""
+    """Print the ports on which the DCS member listens. The arguments are the program's name and its PIDs."""
     print(*(port for port, _ in _listeners()))
     return 0
 
 
 def role() -> int:
-    """Print ``leader`` or ``follower``, or nothing if it does not answer. argv: the program, and its pids."""
+    """Print ``leader`` or ``follower``, or nothing if the DCS member does not answer.
+
+    The command-line arguments are the program's name and its PIDs.
+    """
     if answer := _first_answer(*_QUESTIONS[sys.argv[1]]):
         leads = answer[1] in ("1", "leader", "standalone") or _is_own_address(answer[1])
         print("leader" if leads else "follower")
@@ -37,14 +43,17 @@ def role() -> int:
 
 
 def member_id() -> int:
-    """Print the ID of an etcd member, or nothing if it does not answer. argv: the program, and its pids."""
+    """Print the ID of the etcd member, or nothing if it does not answer.
+
+    The command-line arguments are the program's name and its PIDs.
+    """
     if answer := _first_answer(_post("/v3/maintenance/status", "{}"), r'.*"member_id":\s*"(\d+)"'):
         print(answer[1])
     return 0
 
 
 def hand_over() -> int:
-    """Ask etcd's leader to transfer its leadership. argv: the ID of the successor, and the leader's pids."""
+    """Ask etcd's leader to transfer its leadership. The arguments are the successor's ID and the leader's PIDs."""
     request = _post("/v3/maintenance/transfer-leadership", json.dumps({"targetID": sys.argv[1]}))
     _first_answer(request, r"HTTP/\S+ 200")
     return 0
@@ -78,7 +87,7 @@ def _is_own_address(address: str) -> bool:
 def _listeners() -> list[tuple[int, str]]:
     opened = set()
     for link in (link for pid in sys.argv[2:] for link in Path("/proc", pid).glob("fd/*")):
-        with contextlib.suppress(OSError):  # it was closed meanwhile
+        with contextlib.suppress(OSError):  # the descriptor was closed meanwhile
             opened.add(str(link.readlink()))
     found = []
     for table in Path("/proc/net").glob("tcp*"):
@@ -93,12 +102,13 @@ def _ask(address: str, port: int, question: bytes, pattern: str, *, uses_tls: bo
     connection = socket.create_connection((address, port), TIMEOUT_S)
     if uses_tls:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # we know who owns the socket
+        # No verification is needed: the port was found among the DCS process's own sockets.
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.load_cert_chain(CERTIFICATE)
         connection = context.wrap_socket(connection)
     with connection, connection.makefile(errors="replace") as answer:
         connection.sendall(question)
-        for line in answer:  # not to its end: etcd's port for peers keeps the connection open
+        for line in answer:  # Read line by line, because etcd's peer port never closes the connection.
             if (found := re.match(pattern, line)) or re.match(r"HTTP/\S+ [45]", line):
                 return found
     return None

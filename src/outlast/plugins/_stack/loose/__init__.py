@@ -1,4 +1,7 @@
-"""Turns loose files into a stack, by the names and addresses in them. Nothing is resolved or dialled."""
+"""Builds a stack from *loose* files: configuration files that are not arranged in a directory for each host.
+
+Each file is assigned to a host by the names and addresses in it. No name is resolved and no host is contacted.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,10 @@ _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": 
 
 
 def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = False) -> Stack:
-    """Return the hosts that a cluster's loose files describe. for_review: see ``read_file``. Raises ConfigError."""
+    """Return the hosts that a cluster's loose files describe. Raises ConfigError.
+
+    `for_review` truncates very large files.
+    """
     stack = Stack(origin)
     files = gather(stack, cluster, for_review=for_review)
     manager = cluster.members[0].file.kind
@@ -81,7 +87,7 @@ def _place_by_address(site: LooseSite, manager: str) -> None:
 
 
 def _place_named(site: LooseSite, host: StackHost, files: Sequence[LooseFile]) -> None:
-    """Give a host the files that its own files name, and those that they name in turn."""
+    """Add to a host the files that its configuration refers to, recursively."""
     if any(host in site.owners(file) for file in site.files):
         files = [file for file in files if site.owners(file) in ([], [host])]
     for file in files:
@@ -108,7 +114,7 @@ def _place_named(site: LooseSite, host: StackHost, files: Sequence[LooseFile]) -
 
 
 def _place_repmgrd_defaults(site: LooseSite, host: StackHost, file: LooseFile) -> None:
-    """Give a host the variables of Debian's script, and its repmgr.conf at the path that they name."""
+    """Give a host the defaults file of Debian's repmgrd script, and put repmgr.conf where that file expects it."""
     site.put(host, repmgrd_script.DEFAULTS, file)
     stated = repmgrd_script.variables_in(file.code).get("CONF", "")
     for program, runs_on, config, _ in site.started:

@@ -1,4 +1,4 @@
-"""Places the files of a Compose project under Patroni: each container becomes a host that runs its command."""
+"""Builds a stack from a Compose project that runs Patroni: each container becomes a host that runs its command."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _COMMANDS: Final = {
     "consul": "consul agent -dev -client 0.0.0.0 -config-dir=/consul/config",
     "zookeeper": "",
 }
-"""What each program's usual image runs. The braces stand for its file."""
+"""The default command of each program's usual image. ``{}`` is replaced by the path of the configuration file."""
 _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
 _UNDERSTOOD: Final = re.compile(
     r"image|build|command|entrypoint|environment|env_file|volumes|networks|links|hostname|container_name|restart"
@@ -60,10 +60,10 @@ _BITNAMI_ETCD: Final = {
 
 
 def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
-    """Add a host for each container of the cluster. Return False if no server is in one. Raises ConfigError.
+    """Add a host for each container of the cluster. Raises ConfigError.
 
-    Args:
-        other_nodes: The services that are nodes of other clusters.
+    Return False if no container runs a database server. `other_nodes` are the Compose services to skip, because they
+    belong to other clusters.
     """
     if not site.of("compose"):
         return False
@@ -108,7 +108,10 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
 
 
 def _containers(site: LooseSite) -> Iterator[Container]:
-    """Yield what ``docker compose up`` starts for each file. One that repeats a service's name is left out."""
+    """Yield the containers that ``docker compose up`` would start for each Compose file.
+
+    A file is skipped if it repeats a service name from an earlier file.
+    """
     names: set[str] = set()
     for file in sorted(site.of("compose"), key=lambda file: (len(file.path.parts), len(file.path.name))):
         _require_inside(site, file, file.path.with_name(".env"))
@@ -130,7 +133,7 @@ def _containers(site: LooseSite) -> Iterator[Container]:
 
 
 def _with_build(site: LooseSite, file: LooseFile, service: Tree) -> Tree:
-    """Return a service with the Dockerfile beside it, if its image is one that no registry has."""
+    """Return the service, set to build the Dockerfile beside the Compose file if its image looks locally built."""
     built = with_implied_build(file.path, service)
     if built is not service:
         yours, lab = f"no service builds {service['image']}", "the lab takes this as its Dockerfile"
@@ -166,7 +169,7 @@ def _require_inside(site: LooseSite, file: LooseFile, path: Path) -> None:
 
 
 def _subnet(site: LooseSite, node: Container) -> IPv4Network:
-    """Return the project's subnet, or else one that Docker may choose; if possible, one that pg_hba expects."""
+    """Return the project's declared subnet, or else a subnet that Docker could choose, preferably one in pg_hba."""
     declared = as_mapping(node.project.model.get("networks"))
     networks = [declared.get(name) for name in node.service.get("networks") or ["default"]]
     fixed = [f"{name}/24" for name in sorted(node.hosts) if ADDRESS.fullmatch(name)]
@@ -183,7 +186,11 @@ def _subnet(site: LooseSite, node: Container) -> IPv4Network:
 
 
 def _note_left_out(site: LooseSite, member: Classified) -> None:
-    """An application or a dashboard does not change a failover. A server, a proxy or a job that manages one may."""
+    """Record a container that the lab does not run.
+
+    The difference is decisive for a server, a proxy or a job that manages either, because these can change a failover.
+    It is not for an application or a dashboard.
+    """
     container = member.container
     text = " ".join(
         [
@@ -208,7 +215,7 @@ def _note_left_out(site: LooseSite, member: Classified) -> None:
 
 
 class _ContainerHost:
-    """A container, and the host that stands for it. file: the Compose file."""
+    """Builds the lab host that stands in for one container. `file` is the Compose file."""
 
     def __init__(self, site: LooseSite, file: LooseFile, container: Container, program: str) -> None:
         self.site, self.file, self.container, self.program = site, file, container, program
@@ -235,7 +242,7 @@ class _ContainerHost:
         self.site.stack.differ(at.file, yours, lab, line=at.line, decisive=decisive)
 
     def networks(self) -> set[str]:
-        """Return the names of its networks. Each directory is a project with a default network of its own."""
+        """Return the names of the container's networks. The default network is named after the project's directory."""
         default = str(Path(self.container.project.at.file).parent)
         return {
             default if name == "default" else name
@@ -286,19 +293,20 @@ class _ContainerHost:
             *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in self._versions()[:1]),
             f"exec {join(self._argv(config))}",
         ]
-        padding = "\n" * max(1, (container.at.line or 1) - 1)  # so that messages name the service's line
+        # Put the commands on the line number of the Compose service, so that messages point at the service.
+        padding = "\n" * max(1, (container.at.line or 1) - 1)
         self.host.files[_START] = HostFile(
             f"#!/bin/sh{padding}{'; '.join(steps)}\n".encode(), container.at.file, is_executable=True
         )
         self.host.supply(_VARIABLES, "".join(f"{name}={quote(value)}\n" for name, value in variables.items()))
 
     def _supply_tools(self) -> None:
-        """Supply what Docker and the image would."""
+        """Add stand-ins for what Docker and the image provide: scripts, gosu, tini, and Docker's name server."""
         for path, text in _echoed_scripts(self.container).items():
             self.host.files.setdefault(
                 path, HostFile(text.encode(), self.container.base_image.at.file, is_executable=True)
             )
-        for name in ("gosu", "su-exec"):  # the unit has already changed the user
+        for name in ("gosu", "su-exec"):  # these can just run the command, because the unit has set the user
             self.host.supply(f"/usr/local/bin/{name}", '#!/bin/sh\nshift\nexec "$@"\n')
         for name in ("tini", "dumb-init"):
             self.host.supply(f"/usr/bin/{name}", '#!/bin/sh\n[ "$1" = -- ] && shift\nexec "$@"\n')
@@ -312,14 +320,15 @@ class _ContainerHost:
         restart = _RESTART.get((container.text("restart") or "").partition(":")[0], "no")
         unit = f"[Service]\nUser={'root' if self.program == 'haproxy' else 'postgres'}\nEnvironmentFile={_VARIABLES}\n"
         unit += f"ExecStart={_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
-        unit += "KillMode=mixed\nTimeoutStopSec=10\n"  # a container's other processes die with its first
+        # As in a container, all processes die with the main one.
+        unit += "KillMode=mixed\nTimeoutStopSec=10\n"
         self.host.files[f"/etc/systemd/system/{self.program}.service"] = HostFile(
             unit.encode(), container.at.file
         )
         enable(self.host, self.program)
 
     def _files(self) -> Iterator[tuple[str, LooseFile]]:
-        """Yield the given files that its Dockerfile copies, and then those that it mounts, each with its path."""
+        """Yield (path in the container, file) for each given file that is copied into the image or mounted."""
         container = self.container
         copies = container.stage.copies if container.stage else ()
         mounts = [
@@ -338,7 +347,10 @@ class _ContainerHost:
                     yield os.path.normpath(target / path.relative_to(source)), file
 
     def _config(self, files: dict[str, LooseFile]) -> str:
-        """Return the path of its program's file or directory. Raises ConfigError if its image would write that."""
+        """Return the path of the program's configuration file or directory in the container.
+
+        Raises ConfigError if the program needs a file and none was given, or if the image generates the file.
+        """
         container = self.container
         own = [path for path, file in files.items() if file.kind == self.program]
         named = [path for path in own if container.find(re.escape(Path(path).name))]
@@ -374,7 +386,10 @@ class _ContainerHost:
         return argv
 
     def _words(self, key: str) -> list[str]:
-        """Return its ``entrypoint`` or ``command``. Compose's entry point hides both of the Dockerfile's."""
+        """Return the arguments of ``entrypoint`` or ``command``, from the Compose file or else from the Dockerfile.
+
+        An ``entrypoint`` in the Compose file overrides both ENTRYPOINT and CMD.
+        """
         service = self.container.service
         if (own := service.get(key)) is not None:
             return list(map(str, own)) if isinstance(own, list) else split(str(own))
@@ -395,7 +410,7 @@ class _ContainerHost:
             and re.search(r":v?(2|3\.[0-3])\b", self.container.base_image)
             and not self.container.find("enable-v2")
         ):
-            variables["ETCD_ENABLE_V2"] = "true"  # the default of those versions
+            variables["ETCD_ENABLE_V2"] = "true"  # etcd up to 3.3 has the v2 API on by default
         for name, value in self.container.env.items():
             if "\n" in value.strip() or re.fullmatch(r"ETCD_ROOT_PASSWORD|CONSUL_LOCAL_CONFIG", name):
                 self._differ(f"the variable {name}", "the lab does not apply it", "environment")
@@ -404,7 +419,7 @@ class _ContainerHost:
         return variables
 
     def _versions(self) -> list[str]:
-        """Return the major versions of PostgreSQL that its image names."""
+        """Return the PostgreSQL major versions in the image's tag and in the packages that its Dockerfile installs."""
         runs = self.container.stage.runs if self.container.stage else ()
         found = VERSION_IN_TAG.findall(self.container.base_image) + VERSION_IN_PACKAGE.findall(
             " ".join(command.text for command in runs)

@@ -1,4 +1,4 @@
-"""Reads the loose files of a cluster, before they have hosts."""
+"""Reads a cluster's configuration files that are not yet assigned to hosts ("loose" files)."""
 
 from __future__ import annotations
 
@@ -34,35 +34,38 @@ _WITHOUT_FORMAT: Final = ("setup", "variables")
 
 @dataclass(eq=False)
 class LooseFile:
-    """A file whose host and path are not known yet. kind: its format, or "" if only another file can place it."""
+    """A configuration file whose host and path are not known yet.
+
+    `kind` is the file's format. It is "" for a file that is placed only where another file refers to it.
+    """
 
     file: HostFile
     kind: str = ""
     variables: LooseFile | None = None
-    """The unit or environment file whose PATRONI_* variables override it."""
+    """The unit or environment file whose ``PATRONI_*`` variables override this file's settings."""
     may_matter: bool = False
-    """Whether it can change a failover even if no other file names it."""
+    """Whether this file can change a failover even if no other file refers to it."""
     fragments: tuple[LooseFile, ...] = ()
-    """If it is the first file of a directory that Patroni merges, the others in their order."""
+    """The remaining files of a configuration directory that Patroni merges, in order. Set only on the first file."""
 
     @property
     def path(self) -> Path:
-        """Its path on this machine."""
+        """The file's path on this machine."""
         return Path(self.file.origin)
 
     @cached_property
     def source(self) -> Source:
-        """Its name and text."""
+        """The file's name and text."""
         return Source(self.file.origin, self.file.text)
 
     @cached_property
     def code(self) -> str:
-        """Its text without comments, or "" for a large file, which can only be data."""
+        """The file's text without comments, or "" if the file is too large to be configuration."""
         return "" if content_problem(self.file.content) == TOO_LARGE else code_of(self.file.text)
 
     @cached_property
     def yaml(self) -> Any:
-        """Its content as YAML. That of a patroni.yml includes its variables. Raises ConfigError."""
+        """The file's content, parsed as YAML. For a patroni.yml, its variables are applied. Raises ConfigError."""
         return self.patroni.document if self.kind == "patroni" else read_yaml(self.decoded, self.kind).data
 
     @cached_property
@@ -74,7 +77,7 @@ class LooseFile:
 
     @cached_property
     def patroni_variables(self) -> dict[str, str]:
-        """The ``PATRONI_*`` variables that it sets, if it is a unit or an environment file."""
+        """The ``PATRONI_*`` variables that this file sets, if it is a unit or an environment file."""
         if "PATRONI_" not in self.code or self.file.text.startswith("#!"):
             return {}
         if self.kind == "unit":
@@ -87,12 +90,12 @@ class LooseFile:
 
     @property
     def decoded(self) -> Source:
-        """Its name and text as its program decodes them, with any changes that the lab made."""
+        """The file's name and text, decoded as its program would decode it, including any changes that the lab made."""
         return replace(self.file, original=None).as_written
 
     @cached_property
     def settings(self) -> dict[str, str]:
-        """Its ``name = value`` lines."""
+        """The file's ``name = value`` settings."""
         host = StackHost("", [], files={"/f": self.file})
         return HostService(host, Unit(""), self.kind, [], "/f").settings()
 
@@ -119,14 +122,17 @@ class LooseFile:
         return re.findall(pattern, self.code, re.MULTILINE)
 
     def rewritten(self, text: str) -> LooseFile:
-        """Return a copy for another host. Its lines keep their numbers, so messages still name the original."""
+        """Return a copy of this file with new text.
+
+        Keep the line numbers in `text`, because messages cite the original.
+        """
         original = self.file.content if self.file.original is None else self.file.original
         return LooseFile(
             HostFile(text.encode(), self.file.origin, original=original), self.kind, self.variables
         )
 
     def refusal(self, reason: str, hint: str = TRANSLATE) -> ConfigError:
-        """Return the error for a file that cannot run."""
+        """Return the error that says that this file cannot run as written."""
         return PlacementLimitError(reason, file=self.file.origin, hint=hint)
 
 
@@ -136,7 +142,7 @@ def _drop_in(text: str) -> Unit:
 
 
 def _created_beside(files: Sequence[LooseFile]) -> dict[str, bytes]:
-    """Return the files that a fix adds to the directory that holds a cluster's own."""
+    """Return the new files that a fix adds below the common directory of `files`, with their content, by path."""
     top = os.path.commonpath([file.path.resolve().parent for file in files])
     created = created_files(ACTIVE_SNAPSHOT.get())
     return {path: content for path, content in created.items() if Path(path).is_relative_to(top)}

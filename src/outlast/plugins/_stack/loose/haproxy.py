@@ -1,4 +1,4 @@
-"""What loose files of HAProxy say about the hosts, and which of them are the parts of another."""
+"""Reads hosts and ports from loose HAProxy files, and recognises the files that are parts of a split configuration."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.site import LooseSite, extend_unit
 
 _PART: Final = "haproxy part"
-"""The kind of a file in a directory such as conf.d, beside HAProxy's main file."""
+"""The `LooseFile.kind` of a file in a directory such as conf.d, beside HAProxy's main file."""
 
 
 def mark_parts(site: LooseSite) -> None:
-    """Keep the parts of a configuration from becoming proxies of their own."""
+    """Mark the files in a directory such as conf.d as parts, so that each is not taken for a separate HAProxy."""
     directories = {file.path.absolute().parent for file in site.of("haproxy")}
     for file in site.of("haproxy"):
         parent = file.path.absolute().parent
@@ -40,7 +40,7 @@ def _sections(site: LooseSite, main: LooseFile) -> list[Section]:
 
 
 def ports_of(site: LooseSite, main: LooseFile) -> list[BoundPort]:
-    """Return where an HAProxy accepts clients."""
+    """Return the addresses and ports on which an HAProxy accepts clients."""
     return [
         port for section in _sections(site, main) for port in bound_ports(section) if "$" not in port.host
     ]
@@ -71,7 +71,10 @@ def _nodes(site: LooseSite, addresses: AddressBook) -> Iterator[NodeEndpoint]:
 
 
 def place_parts(site: LooseSite) -> None:
-    """Put the parts in the directory that HAProxy's unit loads. Without a unit of the user's, the lab loads conf.d."""
+    """Put the parts of each HAProxy configuration into the directory that HAProxy's unit loads.
+
+    If the user gave no unit file, the lab's unit loads conf.d.
+    """
     for program, host, main, path in site.started:
         if program != "haproxy" or not (parts := _parts_of(site, main)):
             continue

@@ -35,7 +35,7 @@ _OWN_ADDRESS_KEYS: Final = (
 
 
 def place_patroni(site: LooseSite) -> None:
-    """Add Patroni's nodes and their store. Raises ConfigError."""
+    """Add the hosts of the Patroni nodes and of their DCS. Raises ConfigError."""
     files = _with_variables(site)
     first = files[0]
     nodes = [(site.add_node(file, _own_names(file), file.patroni.name.text or "db1"), file) for file in files]
@@ -88,7 +88,11 @@ def place_patroni(site: LooseSite) -> None:
 
 
 def _run_patroni(site: LooseSite, host: StackHost, file: LooseFile) -> str:
-    """Enable Patroni and return its unit's name. Without a unit of the user's, the lab passes fragments' directory."""
+    """Enable Patroni on a host, and return its unit's name.
+
+    If the configuration is split into several files and the user gave no unit file, the lab starts Patroni with the
+    directory of those files as its argument.
+    """
     if not file.fragments:
         return site.run(host, "patroni", file, "/etc/patroni/patroni.yml")
     unit = site.run(host, "patroni", file, f"{_DIRECTORY}/{file.path.name}")
@@ -105,7 +109,10 @@ def _is_for_one_node(setter: LooseFile) -> bool:
 
 
 def _with_variables(site: LooseSite) -> list[LooseFile]:
-    """Return a file for each node. One patroni.yml may serve all, with a unit or an environment file for each."""
+    """Return Patroni's configuration file for each node, combined with its ``PATRONI_*`` variables.
+
+    All nodes may share one patroni.yml, and each have their own unit or environment file.
+    """
     files = site.of("patroni")
     setters = [file for file in site.of("unit", "") if file.patroni_variables]
     if len(setters) == 1 or (setters and len(files) == 1 and all(map(_is_for_one_node, setters))):
@@ -136,14 +143,14 @@ def _own_names(file: LooseFile) -> list[str]:
 
 
 def _copy(file: LooseFile, name: str, address: str) -> LooseFile:
-    """Return a node's file and its fragments for another node. Raises ConfigError."""
+    """Return a copy of a node's file and its fragments, adapted to another node. Raises ConfigError."""
     names = dict.fromkeys(_own_names(file), address)
     first, *fragments = (_with_identity(part, name, names) for part in (file, *file.fragments))
     return replace(first, fragments=tuple(fragments))
 
 
 def _with_identity(file: LooseFile, name: str, names: dict[str, str]) -> LooseFile:
-    """Return a copy with another node's name and addresses, where the file states any."""
+    """Return a copy of a file in which the node's name and addresses are replaced by those of another node."""
     stated = read_yaml(file.decoded, "patroni").entries
     addresses = (stated[key] for key in _OWN_ADDRESS_KEYS if stated.get(key))
     values = {setting.path: swapped(setting.text, names) for setting in addresses}
@@ -158,7 +165,10 @@ def _with_identity(file: LooseFile, name: str, names: dict[str, str]) -> LooseFi
 
 
 def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str) -> None:
-    """Supply only what no node has: a password that one node lacks is a mistake to test."""
+    """Supply the user names and passwords of Patroni's roles that no node's file sets.
+
+    A password that only some nodes lack is not supplied, because that is a mistake that the lab should reveal.
+    """
     replicator = next(
         (
             rule.user
@@ -169,7 +179,8 @@ def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str)
     )
     configs = [other.patroni for other in site.of("patroni")]
     if any(config.has_old_logins for config in configs):
-        return  # any such variable would hide this older spelling from Patroni
+        # A PATRONI_* login variable would make Patroni ignore logins that are written in its older syntax.
+        return
     for role, user in (("superuser", "postgres"), ("replication", replicator), ("rewind", "")):
         logins = [config.login(role) for config in configs]
         for key, value in (("username", user), ("password", RANDOM_PASSWORD)):

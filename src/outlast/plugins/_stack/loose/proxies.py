@@ -1,4 +1,4 @@
-"""Places what stands between clients and PostgreSQL: HAProxy, PgBouncer, Pgpool-II and virtual addresses."""
+"""Assigns to hosts the files of HAProxy, PgBouncer, Pgpool-II, keepalived and vip-manager."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _KEEPALIVED: Final = "/etc/keepalived/keepalived.conf"
 
 
 def backends(site: LooseSite) -> list[list[str]]:
-    """Return each list of database hosts that a proxy has, the longest first."""
+    """Return the list of database hosts of each proxy backend, the longest list first."""
     lists = [remote(server.database_host for server in servers) for servers in server_lists(site)]
     lists += [remote(backend.host for backend in file.pgpool.backends) for file in site.of("pgpool")]
     return sorted(lists, key=len, reverse=True)
@@ -113,7 +113,15 @@ def _spread(
     likely: Sequence[StackHost],
     own: Callable[[LooseFile], list[str]],
 ) -> None:
-    """Place a program's files. likely: the hosts for files that name none. own: returns the names of a file's host."""
+    """Assign each of a program's files to a host, and enable the program there.
+
+    Args:
+        site: The stack that is being built.
+        program: The program's name.
+        path: The default path of the program's configuration file.
+        likely: The hosts to use for files that do not identify their host.
+        own: A function that returns the names and addresses that a file gives for its own host.
+    """
     unit, shared = "pgpool2" if program == "pgpool" else program, []
     for file in site.of(program):
         names = [name for name in remote(own(file)) if site.stack.address_of(name) not in site.virtual]
@@ -202,7 +210,11 @@ def _place_keepalived(site: LooseSite) -> None:
 
 
 def _pooler_hosts(site: LooseSite) -> list[StackHost]:
-    """Return where PgBouncer must be: where HAProxy looks for it, or beside what it reaches over loopback."""
+    """Return the hosts that must run PgBouncer, or [] if the files do not show that.
+
+    These are the hosts on which HAProxy expects PgBouncer, or else the hosts of the service that PgBouncer connects to
+    over loopback.
+    """
     for file in site.of("pgbouncer"):
         pooler = pgbouncer_in(file.source)
         port = str(pooler.listen_port)
@@ -228,7 +240,10 @@ def _pooler_hosts(site: LooseSite) -> list[StackHost]:
 
 
 def _listening_everywhere(file: LooseFile) -> LooseFile | None:
-    """Return a pooler's file with a wildcard address, or None if it or an included file may state one."""
+    """Return a copy of a pooler's file that listens on all addresses.
+
+    Return None if the file sets a listen address, or includes another file that may set one.
+    """
     if file.kind == "pgpool":
         is_stated = file.find(r"^\s*(include|listen_addr)")
         return None if is_stated else _with_line(file, "listen_addresses = '*'")
@@ -239,12 +254,15 @@ def _listening_everywhere(file: LooseFile) -> LooseFile | None:
 
 
 def _with_line(file: LooseFile, line: str) -> LooseFile:
-    """Return Pgpool-II's file with one more setting, after its own."""
+    """Return a copy of Pgpool-II's file with `line` appended."""
     return file.rewritten(f"{file.file.text}\n{line}\n")
 
 
 def _supply_auth_files(site: LooseSite) -> None:
-    """A file without any login settings was stripped of them: PgBouncer would admit nobody."""
+    """Add an ``auth_file`` to PgBouncer's files if none of them has an ``auth_*`` setting.
+
+    Such files must have been stripped of their login settings, because PgBouncer would admit nobody.
+    """
     for pooler in (pgbouncer_in(file.source) for file in site.of("pgbouncer")):
         if not pooler.is_complete or any(name.startswith("auth_") for name in pooler.settings.entries):
             return
@@ -280,7 +298,10 @@ def _place_pgpool(site: LooseSite, floating: Sequence[StackHost]) -> None:
 
 
 def place_pgpool_files(site: LooseSite) -> None:
-    """Give each Pgpool-II the files beside its main one. Call it once the files with passwords are placed."""
+    """Give each Pgpool-II its pcp.conf, pool_passwd, pool_hba.conf and node ID.
+
+    Call this after the files that hold passwords have been placed.
+    """
     for _, host, main, path in [command for command in site.started if command[0] == "pgpool"]:
         logins = pgpool_logins(with_units(site.stack))
         directory = path.rpartition("/")[0]

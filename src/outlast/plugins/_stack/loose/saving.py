@@ -15,11 +15,17 @@ from outlast.plugins._stack.directory import read_file
 from outlast.sdk import ConfigError
 
 DIFFERENCES: Final = "differences.jsonl"
-"""Beside the ``hosts`` file. Without it, saving would turn the lab's guesses into the user's own files."""
+"""The file beside ``hosts`` that records the lab differences.
+
+Without it, the lab's guesses would look like the user's own configuration once they are saved.
+"""
 
 
 def save(stack: Stack, directory: str) -> None:
-    """Write a new directory, which only its owner can read because it holds passwords. Raises ConfigError."""
+    """Save a stack as a new directory of hosts. Raises ConfigError.
+
+    Only the owner can read the directory, because it holds passwords.
+    """
     files = {
         host.name + os.path.normpath(f"/{path}"): file
         for host in stack.hosts

@@ -65,14 +65,14 @@ def _copy(file: LooseFile, number: int, name: str, address: str) -> LooseFile:
 
 
 def place_backends(site: LooseSite) -> None:
-    """Add the servers behind a Pgpool-II that has no other manager. The first starts as the primary."""
+    """Add the PostgreSQL servers of a Pgpool-II cluster that has no other manager. The first starts as the primary."""
     file = site.of("pgpool")[0]
     if not file.pgpool.backends:
         raise file.refusal("this file names no backend")
     placed: set[tuple[str, int]] = set()
     for backend in file.pgpool.backends:
         if backend.has_known_port and (backend.host, backend.port) in placed:
-            continue  # the rule pgpool-same-backend reports it
+            continue  # the review rule pgpool-same-backend reports the duplicate
         placed.add((backend.host, backend.port))
         names = remote([backend.host])
         if names and site.find(names[0]) in site.nodes:
@@ -96,7 +96,7 @@ def _version(site: LooseSite) -> str:
 
 
 class _ServerSetup:
-    """Gives a host PostgreSQL's files and unit. file: the manager's."""
+    """Gives a host PostgreSQL's configuration files and unit. `file` is the configuration of repmgr or Pgpool-II."""
 
     def __init__(self, site: LooseSite, host: StackHost, file: LooseFile, data: str, port: str) -> None:
         self.site, self.host, self.file, self.port = site, host, file, port
@@ -106,7 +106,7 @@ class _ServerSetup:
         self.directory = f"/etc/postgresql/{version}/main"
 
     def place(self) -> None:
-        """Place the user's files, and supply the others."""
+        """Put the user's PostgreSQL files on the host, and generate the missing ones."""
         site, host, file = self.site, self.host, self.file
         self._configure()
         for script in (file.settings.get("recovery_1st_stage_command"), "pgpool_remote_start"):
@@ -122,7 +122,8 @@ class _ServerSetup:
             f"ExecStop={control} -m fast stop\nExecReload={control} reload\n",
             "one that does not restart PostgreSQL",
         )
-        # This decides whether a former primary comes back as a second one.
+        # Work out whether PostgreSQL starts at boot. That decides whether a former primary comes back as a second
+        # primary.
         is_debians = any(
             "data_directory" in key and re.match(r"/var/lib/postgresql/\d+/\w", path)
             for key, path in file.settings.items()
@@ -142,7 +143,8 @@ class _ServerSetup:
             )
         if own := site.pick(host, [file for file in site.files if file.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
-        else:  # the data directory points to the configuration, so that a script's plain "pg_ctl -D" works too
+        # Include the real configuration from the data directory, so that a script's plain "pg_ctl -D" works too.
+        else:
             pointer = (
                 f"hba_file = '{self.directory}/pg_hba.conf'\ninclude '{self.directory}/postgresql.conf'\n"
             )

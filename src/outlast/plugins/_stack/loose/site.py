@@ -1,4 +1,4 @@
-"""The hosts that loose files name, their addresses, and which file belongs to which."""
+"""Tracks the hosts that loose configuration files name, their addresses, and which file belongs to which host."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from outlast.plugins.postgres.importers._topology import WILDCARDS, in_other_dom
 HOSTS_MAX: Final = 32
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"
 _CANDIDATES_MAX: Final = 1000
-"""The addresses among which a free one is chosen. Each may be compared with every pg_hba rule."""
+"""How many addresses are considered when a free one is chosen. Each may be compared with every pg_hba rule."""
 _NAME: Final = re.compile(r"(?![xX\d]+\.[xX\d.]+$)[A-Za-z0-9][\w.-]{0,252}", re.ASCII)
 
 
@@ -46,29 +46,29 @@ def _host_rule(rule: HbaRule) -> _HostRule | None:
 
 
 def remote(names: Iterable[str]) -> list[str]:
-    """Return the names and addresses that identify a host, each once."""
+    """Return `names` without duplicates, wildcards and loopback addresses."""
     return [
         name for name in dict.fromkeys(names) if name not in WILDCARDS and machine_of(name) != "localhost"
     ]
 
 
 def swapped(text: str, names: dict[str, str]) -> str:
-    """Return a text in which entire names and addresses are replaced."""
+    """Return `text` with host names and addresses replaced according to `names`. Only whole words match."""
     return re.sub(r"[\w.-]+", lambda word: names.get(word[0], word[0]), text)
 
 
 class LooseSite:
-    """A stack while its files are being placed.
+    """A stack under construction, while its files are being assigned to hosts.
 
     Attributes:
         nodes: The hosts that run PostgreSQL.
-        stated: The addresses that the files give to names.
-        virtual: The addresses that move between hosts.
-        networks: The subnets that are larger than a /24.
-        started: Each enabled program with its host, and its file with the path.
-        subnet: Where all free addresses must be, if the files decide that.
+        stated: The IP address of each host name, as far as the files give one.
+        virtual: The virtual IP addresses.
+        networks: The known subnets. A host's default /24 is widened to a larger subnet that contains its address.
+        started: A tuple (program, host, configuration file, path on the host) for each enabled program.
+        subnet: The subnet from which to take free addresses, if the files determine one.
         top: The directory that holds all files.
-        placed: The origins of the files that were used.
+        placed: The original paths of the files that have been used.
     """
 
     def __init__(self, stack: Stack, files: list[LooseFile]) -> None:
@@ -94,11 +94,11 @@ class LooseSite:
         self.rules = list(dict.fromkeys(filter(None, map(_host_rule, stated))))
 
     def of(self, *kinds: str) -> list[LooseFile]:
-        """Return the files of some kinds."""
+        """Return the files whose kind is one of `kinds`."""
         return [file for kind in kinds for file in self.files if file.kind == kind]
 
     def note(self, file: LooseFile, yours: str, lab: str, *, decisive: bool = False) -> None:
-        """Record something that the lab supplies, or decisively guesses."""
+        """Record a lab difference about a file. `decisive` marks a guess that could change a drill's outcome."""
         self.stack.differ(file.file.origin, yours, lab, decisive=decisive)
 
     def find(self, name: str) -> StackHost | None:
@@ -121,7 +121,10 @@ class LooseSite:
         return known[alike[0]] if alike and not any(in_other_domains(other, name) for other in alike) else ""
 
     def host(self, file: LooseFile, name: str, label: str = "", *, is_node: bool = False) -> StackHost:
-        """Return the host that a file names, adding it if it is new. label: what to call a bare address."""
+        """Return the host with a name or address from `file`, and add it if it is new.
+
+        If `name` is an IP address, a new host is named after `label`.
+        """
         is_address = ADDRESS.fullmatch(name)
         if not is_address and not _NAME.fullmatch(name):
             raise file.refusal(
@@ -157,14 +160,17 @@ class LooseSite:
         return host
 
     def unused_name(self, wanted: str, address: str = "") -> str:
-        """Return a host name like the wanted one that no other address has."""
+        """Return a valid host name based on `wanted`, with a number added if the name belongs to another address."""
         name = re.sub(r"[^A-Za-z0-9_]+", "-", wanted.partition(".")[0]).strip("-_")[:50] or "host"
         known = self.stated | self.stack.names | dict.fromkeys((CLIENT, "hosts"), "reserved")
         names = (name, *(f"{name.rstrip('0123456789')}{number}" for number in range(2, len(known) + 3)))
         return next(candidate for candidate in names if known.get(candidate, address) == address)
 
     def add_node(self, file: LooseFile, names: Sequence[str], label: str) -> StackHost:
-        """Add the host of a node's own file. names: all that the file calls its host."""
+        """Add the host of the database node that `file` configures.
+
+        `names` are the host's names and addresses in it.
+        """
         addresses = [name for name in names if ADDRESS.fullmatch(name)]
         if addresses:
             self.stated |= {name: addresses[0] for name in names if name not in addresses}
@@ -174,7 +180,8 @@ class LooseSite:
             )
         if not names:
             raise file.refusal("this node has no address of its own; the lab needs one host for each node")
-        if addresses and label in self.stated:  # the node knows its name better than a proxy does
+        # The node's own file overrides the address that a proxy gives this name.
+        if addresses and label in self.stated:
             self.stated[label] = addresses[0]
         host = self.host(file, names[0], label, is_node=True)
         host.addresses += [IPv4Interface(f"{address}/24") for address in addresses if not self.find(address)]
@@ -186,7 +193,11 @@ class LooseSite:
         return host
 
     def add_other_nodes(self, file: LooseFile, *listings: Sequence[str]) -> list[tuple[StackHost, str]]:
-        """Add the nodes without a file, and return how each is addressed. listings: lists of nodes, best first."""
+        """Add the database nodes for which the user gave no file. Return each new host with its name or address.
+
+        `listings` are candidate lists of all nodes, the most reliable first. The first list that has several entries
+        and includes every known node is used.
+        """
         first = self.nodes[0]
         complete = (
             listing
@@ -211,7 +222,7 @@ class LooseSite:
         return added
 
     def replicas(self) -> list[str]:
-        """Return the single addresses that may replicate."""
+        """Return the individual host addresses that pg_hba admits for replication."""
         allowed = [rule.address for rule in self.rules if rule.is_replication and rule.admits]
         return remote(
             str(interface.ip)
@@ -228,7 +239,10 @@ class LooseSite:
         return next((rule.admits for rule in rules if client in rule.address.network), False)
 
     def free_address(self, *, is_node: bool = False) -> str:
-        """Return an address that no file uses. If possible, pg_hba admits it as a standby or else as a client."""
+        """Return an IP address that no file uses.
+
+        An address that pg_hba admits is preferred: for replication if `is_node` is set, and for clients.
+        """
         near = [*(host.address for host in self.stack.hosts), *self._written, "192.0.2.0"][0]
         networks = [IPv4Network(f"{near}/24", strict=False)]
         deciding = (
@@ -253,8 +267,8 @@ class LooseSite:
         return next((address for address in standbys if self._admits(address, False)), standbys[0])
 
     def add_virtual(self, written: str) -> None:
-        """Add an address that moves between hosts. It may have a prefix length."""
-        with suppress(ValueError):  # its program reports that
+        """Add a virtual IP address, which may be written with a prefix length."""
+        with suppress(ValueError):  # the program that uses an invalid address reports it
             address = IPv4Interface(written)
             self.virtual.append(str(address.ip))
             self.networks.append(address.network)
@@ -269,7 +283,7 @@ class LooseSite:
         }
 
     def owners(self, file: LooseFile) -> list[StackHost]:
-        """Return the one host that a file's path names, as ``db1/haproxy.cfg`` does, or none."""
+        """Return a list of the one host that a file's path names, as ``db1/haproxy.cfg`` does, or else []."""
         words = {word for word in self._words(file) if not word.isdecimal()} - {
             file.kind,
             "patroni",
@@ -287,7 +301,10 @@ class LooseSite:
     def pick(
         self, host: StackHost, files: Sequence[LooseFile], beside: LooseFile | None = None
     ) -> LooseFile | None:
-        """Return the file whose path fits a host best. beside: a file that it goes with."""
+        """Return the file whose path best matches a host, or None if `files` is empty.
+
+        `beside` is a related file. Candidates whose paths share words with its path are preferred.
+        """
         words = self._words_for(host) | (self._words(beside) if beside else set())
         scores = {
             file: (
@@ -311,7 +328,7 @@ class LooseSite:
         return best[0] if best else None
 
     def put(self, host: StackHost, path: str, file: LooseFile) -> None:
-        """Give a host a file, unless another is at that path."""
+        """Put a file at a path on a host, unless the host already has a file there."""
         if (
             host.files.setdefault(os.path.normpath(f"/{path.lstrip('/')}"), file.file).content
             == file.file.content
@@ -319,7 +336,10 @@ class LooseSite:
             self.placed.add(file.file.origin)
 
     def run(self, host: StackHost, program: str, file: LooseFile | None, path: str, name: str = "") -> str:
-        """Enable a program and return its unit's name. Its file goes where the user's unit reads it, or to path."""
+        """Enable a program on a host, and return its unit's name.
+
+        The configuration `file` goes to the path that the user's unit names, or else to `path`.
+        """
         name = name or program
         units = [unit for unit in self.of("unit") if unit.service.program == program]
         units = [unit for unit in units if file and unit is file.variables] or units
@@ -345,7 +365,7 @@ def enable(host: StackHost, name: str) -> None:
 
 
 def _path_in(unit: LooseFile, usual: str) -> str:
-    """Return the path from which a unit reads the file that is usually at another."""
+    """Return the path from which a unit reads its configuration file. `usual` is the default path."""
     if usual.startswith("/etc/default/") and "." not in usual:
         return unit.service.unit.get("EnvironmentFile", usual).lstrip("-")
     line = " ".join(unit.service.argv)

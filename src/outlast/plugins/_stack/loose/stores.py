@@ -33,7 +33,7 @@ def hosts_in(value: object) -> list[str]:
 
 
 def store_of(file: LooseFile) -> tuple[str, list[DcsEndpoint]]:
-    """Return the section of a patroni.yml that names its store, and the store's endpoints. Raises ConfigError."""
+    """Return the name of the DCS section in a patroni.yml, and the DCS's endpoints. Raises ConfigError."""
     local = file.patroni
     if local.dcs_kind == "raft":
         return "raft", []
@@ -52,7 +52,7 @@ def members(file: LooseFile) -> dict[str, str]:
 
 
 def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -> None:
-    """Add the store. nodes: each host of Patroni with its file."""
+    """Add the hosts and files of the DCS. `nodes` pairs each Patroni host with its configuration file."""
     first = nodes[0][1]
     section, endpoints = store_of(first)
     if section == "raft":
@@ -108,7 +108,10 @@ def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -
 
 
 def _own_etcd(file: LooseFile) -> list[str]:
-    """Return what a member calls its host. It can advertise a wrong address, but not listen on one."""
+    """Return the names and addresses of an etcd member's own host.
+
+    Listen addresses come first, because a member can advertise a wrong address but cannot listen on one.
+    """
     member = _member(file)
     options = (
         "listen-client-urls",
@@ -162,7 +165,7 @@ def _run_etcd(site: LooseSite, host: StackHost, file: LooseFile, patroni: LooseF
         site.note(
             file, "Patroni uses the v2 API, which is on by default only up to etcd 3.3", "the lab turns it on"
         )
-        # With a configuration file, etcd ignores flags and variables.
+        # Add the setting to the YAML file, because etcd ignores flags and variables when it has a configuration file.
         file = file.rewritten(f"{file.file.text}\nenable-v2: true\n") if is_yaml else file
     unit = site.run(host, "etcd", file, _ETCD_YAML if is_yaml else _PATHS["etcd"])
     if is_yaml:
@@ -230,7 +233,7 @@ def _place_zookeeper(site: LooseSite, files: Sequence[LooseFile], named: Sequenc
 def supply_store(
     site: LooseSite, program: str, hosts: Sequence[StackHost], ports: dict[str, int], *, has_tls: bool
 ) -> None:
-    """Run a store with default settings. ports: the clients', by host."""
+    """Run a DCS with default settings on `hosts`. `ports` maps each host's name to its client port."""
     for number, host in enumerate(hosts, start=1):
         if program == "zookeeper":
             text = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\n"

@@ -22,7 +22,7 @@ from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.sdk import ConfigError
 
 _EDITS_MAX: Final = 50
-"""For each file."""
+"""The most rounds of corrections for one cluster. Each round makes at most one edit to each file."""
 
 
 def corrected_files(
@@ -33,8 +33,10 @@ def corrected_files(
     The files that belong to no cluster are corrected only if there is no cluster.
 
     Args:
+        paths: The user's files and directories.
         also: The rules whose warnings are corrected too.
-        ignore: The rules whose errors are left alone, as are those that a comment turns off.
+        ignore: The rules whose errors are left alone. Errors that a comment turns off are left alone too.
+        cluster: The name of the only cluster to correct.
     """
     found, snapshot, corrected = find_clusters(paths), FileSnapshot(), dict[str, bytes]()
     with snapshot.active():
@@ -51,10 +53,14 @@ def _correct(
     also: Collection[str],
     ignore: Collection[str],
 ) -> dict[str, bytes]:
-    """An edit moves lines and may settle other errors, so a file is reviewed again after each."""
+    """Correct the files of a cluster, or a single file, and return their new content by path.
+
+    A file is reviewed again after each edit, because an edit moves lines and may resolve other errors.
+    """
     corrected: dict[str, bytes] = {}
     tried: set[tuple[str, str, int]] = set()
-    errors: set[tuple[str, str]] = set()  # one may turn into a warning once another node's copy is corrected
+    # Remember the errors across rounds. An error may become a warning once another node's copy is corrected.
+    errors: set[tuple[str, str]] = set()
     for _ in range(_EDITS_MAX):
         fixes, changed = _open_fixes(subject, found, ignore), set[Path]()
         errors |= {

@@ -39,7 +39,10 @@ _UNCLAIMED_DUMP: Final = (
 
 @dataclass(frozen=True, slots=True)
 class DeploymentFindings:
-    """What the review finds in one cluster, or in one file without a cluster. fixes: the edit of each finding."""
+    """The review's findings for one cluster, or for one file that belongs to no cluster.
+
+    `fixes` maps each finding to the edit that corrects it, or to None.
+    """
 
     deployment: Deployment
     fixes: dict[ReviewItem, Edit | None]
@@ -56,7 +59,10 @@ def review_files(
     ignore: Collection[str] = (),
     cluster: str | None = None,
 ) -> tuple[ReviewItem, ...]:
-    """Return what is wrong or risky in some files, errors first. patch: diffs to apply. Raises ConfigError."""
+    """Return the review's findings for `paths`, errors first, after applying the diffs in `patch`.
+
+    Raises ConfigError.
+    """
     found = find_clusters(paths)
     with patched(patch or {}).active():
         return review_found(found, ignore, cluster).items
@@ -65,7 +71,7 @@ def review_files(
 def review_clusters(
     paths: Sequence[str], ignore: Collection[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews:
-    """Return the review of each cluster in some files, or of the named one. Raises ConfigError.
+    """Return the review of each cluster in `paths`, or of the named cluster. Raises ConfigError.
 
     Args:
         ignore: The rules whose findings the user has turned off.
@@ -77,7 +83,7 @@ def review_clusters(
 def review_found(
     found: UserClusters, ignore: Collection[str] = (), cluster: str | None = None, rto_s: float | None = None
 ) -> FileReviews:
-    """Return the same for files that are grouped already. Raises ConfigError."""
+    """Return the review of the clusters in `found`. See ``review_clusters`` for the arguments. Raises ConfigError."""
     clusters: list[ReviewedCluster] = []
     items: list[ReviewItem] = []
     in_comments: set[ReviewItem] = set()
@@ -118,7 +124,7 @@ def review_found(
 
 
 def findings_in_manifest(cluster: OperatedCluster, rto_s: float | None) -> DeploymentFindings:
-    """Review a cluster that an operator runs."""
+    """Review a cluster that a Kubernetes operator runs."""
     deployment = Deployment(Stack(cluster.values.resource.file), operated=replace(cluster, rto_s=rto_s))
     return DeploymentFindings(deployment, check_deployment(deployment))
 
@@ -134,7 +140,8 @@ def _unused_arguments(
 ) -> list[ReviewItem]:
     """Return a finding for each file that the user named, and that the review has neither read nor reported.
 
-    Choosing a cluster leaves out the files of the others on purpose, but nothing in live settings says whose they are.
+    If the user chose a cluster, the other clusters' files are skipped on purpose and are not reported. A show-config
+    file is still reported, because its content does not show which cluster it belongs to.
     """
     groups = [other.loose for other in found.clusters if other.loose]
     if cluster is None:
@@ -151,7 +158,7 @@ def _unused_arguments(
 
 
 def subjects_of(found: UserClusters, cluster: str | None) -> Iterator[UserCluster | FoundFile]:
-    """Yield the named cluster, or else all clusters and each file that has none. Raises ConfigError."""
+    """Yield the named cluster, or else all clusters and each file that belongs to no cluster. Raises ConfigError."""
     clusters = found.clusters if cluster is None else found.require(cluster)
     check_live_settings(clusters)
     yield from clusters
@@ -162,10 +169,10 @@ def subjects_of(found: UserClusters, cluster: str | None) -> Iterator[UserCluste
 def findings_in(
     subject: UserCluster | FoundFile, found: UserClusters, *, is_only: bool = False
 ) -> DeploymentFindings:
-    """Review a cluster, or a file that has none. A file that cannot be read is a finding.
+    """Review a cluster, or a file that belongs to no cluster. A file that cannot be read becomes a finding.
 
-    Args:
-        is_only: Whether to raise ConfigError instead if the list of hosts, or their facts, cannot be read.
+    If `is_only` is set and a file at the top of a directory of hosts, such as ``hosts``, cannot be read, ConfigError is
+    raised instead.
     """
     origin = subject.origin if isinstance(subject, UserCluster) else subject.path
     try:
@@ -202,7 +209,7 @@ def _summary(cluster: UserCluster, deployment: Deployment) -> ReviewedCluster:
 
 
 def _outage_limit_s(deployment: Deployment) -> float | None:
-    """Return the limit that a lab would use, or None if no lab could run the files."""
+    """Return the downtime limit in seconds that a lab would use, or None if no lab could run the files."""
     if (
         not deployment.stack.hosts
         or deployment.stack.unreadable
@@ -211,7 +218,7 @@ def _outage_limit_s(deployment: Deployment) -> float | None:
         return None
     try:
         return sum(seconds for _, seconds in delays(deployment.stack))
-    except ConfigError:  # the review has reported it
+    except ConfigError:  # the review has already reported this error
         return None
 
 

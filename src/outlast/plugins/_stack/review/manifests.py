@@ -1,4 +1,4 @@
-"""Reviews one cluster of an operator in texts that need not be files, such as a patched manifest."""
+"""Reviews one Kubernetes operator cluster from manifests in memory, such as a patched manifest."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from outlast.sdk import ConfigError, Source
 def review_manifest(
     sources: Sequence[Source], resource_name: str, *, rto_s: float | None = None, ignore: Collection[str] = ()
 ) -> dict[ReviewItem, Mapping[Path, JsonValue]]:
-    """Return the findings for one cluster in some texts, errors first, without those that are turned off.
+    """Return the findings for one cluster in `sources`, errors first, without the findings that are turned off.
 
-    Each has the values of the cluster's own resource that correct it, which are empty if there is no mechanical fix.
+    Each finding maps to its correction: the new values in the cluster's resource, by path. The correction is empty if
+    there is no mechanical fix.
 
     Raises:
         ConfigError: A cluster's syntax is invalid, or there is not exactly one cluster of that name.

@@ -1,4 +1,4 @@
-"""Describes the other clusters in the user's files, for the rules that find one cluster reaching into another."""
+"""Describes the other clusters in the user's files, for the rules that detect clusters interfering with each other."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.plugins._stack.clusters import UserCluster
 
 
 def neighbours_of(cluster: UserCluster, clusters: Sequence[UserCluster]) -> list[NeighbourCluster]:
-    """Return all other clusters."""
+    """Describe each other cluster in `clusters` in relation to `cluster`."""
     return [_seen_from(cluster, other) for other in clusters if other is not cluster]
 
 
@@ -44,7 +44,7 @@ def _is_citus(cluster: UserCluster) -> bool:
 
 
 def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
-    """Files in one directory with the same key in the same DCS are alternatives."""
+    """Return whether two clusters are alternative versions of one: same directory, same DCS and same key in the DCS."""
     return any(
         own.directory == foreign.directory and own.key == foreign.key and own.stores & foreign.stores
         for own, foreign in product(cluster.members, other.members)
@@ -52,7 +52,10 @@ def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
 
 
 def _contested_files(cluster: UserCluster, variant: UserCluster) -> set[str]:
-    """A full series of nodes keeps the files beside it."""
+    """Return the files that may belong to `variant` instead of `cluster`.
+
+    There are none if the members of `cluster` clearly form a complete set of nodes.
+    """
     if variant.loose is None or is_certain_group(cluster.members):
         return set()
     return {file.real_path for file in variant.loose.files}
@@ -73,13 +76,19 @@ def _hosts(cluster: UserCluster) -> set[str]:
 
 
 def _stores(cluster: UserCluster) -> set[str]:
-    """A short name, and any address in a Compose project, means something else in each network."""
+    """Return the DCS hosts of a cluster that can be compared with those of other clusters.
+
+    Short names and the addresses in a Compose project are left out, because their meaning depends on the network.
+    """
     members = (member for member in cluster.members if not member.project)
     return {host for member in members for host in member.stores if "." in host}
 
 
 def _shared_stores(cluster: UserCluster, other: UserCluster) -> set[str]:
-    """Files that name the same nodes are variants of one cluster."""
+    """Return the DCS hosts on which two distinct clusters use the same key.
+
+    Clusters that share a node do not count, because they are variants of one cluster.
+    """
     if not cluster.scope or "$" in cluster.scope or cluster.scope != other.scope:
         return set()
     own, foreign = _hosts(cluster), _hosts(other)

@@ -1,4 +1,4 @@
-"""Reads a cluster's files as a deployment. Unlike a lab, a review also takes files that fit on no host."""
+"""Reads a cluster's files into a Deployment for the review, including files that cannot be assigned to a host."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _NEEDS_NO_HOST: Final = ("", "unit", "compose", "sysctl", "hosts", "consul")
 
 
 def read_deployment(cluster: UserCluster) -> Deployment:
-    """Return what a cluster's files describe. Raises ConfigError for a directory of hosts."""
+    """Return the deployment that a cluster's files describe. Raises ConfigError for an invalid directory of hosts."""
     if cluster.loose is None:
         return Deployment(_with_units(cluster.read(for_review=True)))
     stack, placement_error = Stack(cluster.origin), None
@@ -35,13 +35,13 @@ def read_deployment(cluster: UserCluster) -> Deployment:
     except ConfigError as error:
         stack, placement_error = Stack(cluster.origin), error
     deployment = _with_loose_files(stack, cluster.loose)
-    if not stack.unreadable:  # those explain it already
+    if not stack.unreadable:  # otherwise the unreadable files already explain the error
         deployment.placement_error = placement_error
     return deployment
 
 
 def read_stray(file: FoundFile) -> Deployment:
-    """Return the same for a file that belongs to no cluster. Raises ConfigError."""
+    """Return the deployment of a single file that belongs to no cluster. Raises ConfigError."""
     alone = LooseCluster([])
     alone.add(file)
     return _with_loose_files(Stack(file.path), alone)
@@ -54,13 +54,14 @@ def _with_units(stack: Stack) -> Stack:
 
 
 def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
-    """Return a deployment that also has the files that no host of the stack has."""
+    """Return a deployment of the stack that also includes the cluster's files that are not on any host."""
     used = {os.path.realpath(source.file) for source in Deployment(stack).sources}
     unplaced: list[HostService] = []
     unused: list[HostFile] = []
     for loose in gather(stack, cluster, for_review=True):
-        # A container's host has the options of its etcd, but not their lines in the Compose file.
-        # A script in a node's container may start PgBouncer, which then has no service.
+        # Compose and PgBouncer files are examined even if they are on a host. The host of a container has etcd's
+        # options, but not their line numbers in the Compose file. A script in a container may start PgBouncer, which
+        # then has no service.
         is_on_host = os.path.realpath(loose.path) in used
         if is_on_host and loose.kind not in ("compose", "pgbouncer"):
             continue
@@ -86,13 +87,16 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
 
 
 def _program_of(stack: Stack, loose: LooseFile) -> str:
-    """Return the program whose rules apply to a file on no host, or "". Files for the whole cluster go to the stack."""
+    """Return the program whose review rules apply to a file that is on no host, or "".
+
+    A hosts file or show-config output applies to the whole cluster, so it is added to `stack` instead.
+    """
     kind = loose.kind
     if kind == "hosts":
         stack.stated_names |= addresses_by_name(loose.file.text)
     elif kind == "patronictl":
         stack.live_settings = stack.live_settings or loose.file
-    elif kind == PATRONI_FRAGMENT:  # the first file of its directory brings it along
+    elif kind == PATRONI_FRAGMENT:  # a fragment is reviewed with the first file of its directory
         return ""
     elif kind in ("unit", "compose"):
         return "etcd" if any(member.peers for member in members_in(loose.source)) else ""

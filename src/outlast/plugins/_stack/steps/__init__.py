@@ -1,4 +1,4 @@
-"""The steps that apply a fix on the user's own hosts. They follow from the difference between two stacks."""
+"""Generates the steps that apply a fix on the user's real hosts, by comparing the stack before and after the fix."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _INTRODUCTION: Final = (
 
 
 def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> list[str]:
-    """Return all steps of a fix, in order. diffs: what makes the second stack of the first, by the copy's path."""
+    """Return all steps of a fix, in order. `diffs` turn `before` into `after`, and are keyed by the copied file."""
     edits = edits_of(before, diffs)
     of_servers = [edit for edit in edits if is_server_file(edit)]
     of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]

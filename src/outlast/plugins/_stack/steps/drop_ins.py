@@ -1,4 +1,4 @@
-"""The steps that add a unit's drop-in to the hosts."""
+"""Generates the steps that install a systemd drop-in on the user's hosts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.plugins._stack.steps.shell import host_steps
 
 
 def drop_in_steps(after: Stack, diffs: Mapping[str, str]) -> list[str]:
-    """Return a step for each program that the diffs give a new drop-in. after: the stack with the diffs."""
+    """Return the steps that install the drop-ins that `diffs` create. `after` is the stack with the diffs applied."""
     created = created_files(patched(diffs))
     commands: dict[str, dict[str, list[str]]] = {}
     for host in after.hosts:
@@ -31,7 +31,7 @@ def drop_in_steps(after: Stack, diffs: Mapping[str, str]) -> list[str]:
 
 
 def _command(service: HostService, path: str) -> list[str]:
-    """The file is written only if it is missing, and the last line checks what systemd has made of it."""
+    """Return the shell lines that write a drop-in if it is missing, and then check systemd's ``Restart`` value."""
     file, unit = shlex.quote(path), shlex.quote(service.unit.name)
     return [
         "umask 022",

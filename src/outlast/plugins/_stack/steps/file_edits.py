@@ -1,4 +1,7 @@
-"""Makes a fix's edits in the real files, which hold other passwords than the copies, with only sh and awk."""
+"""Generates commands that apply a fix's edits to the real files, using only sh and awk.
+
+The edits must tolerate lines that differ, because the real files hold other passwords than the tested copies.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,14 @@ cat $work/new > "$file"
 
 @dataclass(frozen=True, slots=True)
 class FileEdit:
-    """An edit of one file. path: on the real host. stack_path: in ``host.files``. old, new: the copy's lines."""
+    """An edit of one file on one host.
+
+    Attributes:
+        path: The file's path on the real host.
+        stack_path: The file's key in ``host.files``.
+        old: The lines of the copied file before the edit.
+        new: The lines after the edit.
+    """
 
     host: StackHost
     path: str
@@ -74,7 +84,7 @@ class FileEdit:
 
 
 def edits_of(stack: Stack, diffs: Mapping[str, str]) -> list[FileEdit]:
-    """Return the edits of the hosts' files. diffs: by the path of the copy."""
+    """Return the edits that `diffs` make to the hosts' files. `diffs` is keyed by the path of the copied file."""
     snapshot = patched(diffs)
     return [
         FileEdit(
@@ -97,7 +107,8 @@ def _real_path(stack: Stack, host: StackHost, path: str) -> str:
     if not observed:
         return path
     unit_files = (file for unit in observed.units for file in unit.files)
-    return next((file for file in unit_files if f"/usr{file}" == path), path)  # the copy has no /lib
+    # Collect stores the files of /lib under /usr/lib.
+    return next((file for file in unit_files if f"/usr{file}" == path), path)
 
 
 def script_steps(edits: Sequence[FileEdit]) -> list[str]:
@@ -110,15 +121,15 @@ def script_steps(edits: Sequence[FileEdit]) -> list[str]:
 
 
 def edit_command(edit: FileEdit, check: Sequence[str] = ()) -> list[str]:
-    """Return the lines that make an edit, and undo it if the command ``check`` then fails."""
+    """Return the shell lines that make an edit, and undo it if the command `check` then fails."""
     return [f"sh {WORK_DIRECTORY}/edit {shlex.join([edit.path, *check])} <<'END'", *_changes(edit), "END"]
 
 
 def _changes(edit: FileEdit) -> Iterator[str]:
-    """Yield the script's input. Each change has enough context to fit one place, before and after the edit."""
+    """Yield the input lines of the edit script. Each change has enough context to match exactly one place."""
     old, new = [_START, *edit.old, _END], [_START, *edit.new, _END]
     hidden = {index + 1 for index in hidden_lines(edit.old)}
-    # Copying from a terminal can lose a byte order mark and trailing spaces.
+    # Use wildcards for lines with a byte order mark or trailing spaces, which copying from a terminal can lose.
     hidden |= {index for index, line in enumerate(old) if line != line.rstrip().removeprefix("\ufeff")}
     marked: list[str] = []
     for kind, old_start, old_end, start, end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
@@ -145,7 +156,7 @@ def _changes(edit: FileEdit) -> Iterator[str]:
 def _with_context(
     marked: Sequence[str], index: int, old: list[str], new: list[str], *, is_ini: bool
 ) -> range:
-    """Return the lines around a changed one that identify its place."""
+    """Return the range of `marked` around the changed line `index` that identifies its place in the file uniquely."""
     is_appended = (
         not is_ini and marked[index][1:2].isalpha() and all(line[0] == "+" for line in marked[index:-1])
     )

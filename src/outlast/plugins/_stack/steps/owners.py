@@ -1,4 +1,4 @@
-"""Which service reads an edited file."""
+"""Finds the service that reads an edited file."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ def is_server_file(edit: FileEdit) -> bool:
 
 
 def owner_of(edit: FileEdit, *, by_directory: bool = True) -> HostService | None:
-    """Return the service whose configuration, variables or unit a file holds. PostgreSQL's files have none.
+    """Return the service whose configuration, environment or unit file is edited, or None.
 
-    Args:
-        by_directory: Also accept a file in the service's own directory, which its main file may include.
+    PostgreSQL's configuration files have no owner here. With `by_directory`, any file in the directory of a service's
+    configuration counts too, because the main file may include it.
     """
     services, path = services_of(edit.host), edit.stack_path
     for service in services:

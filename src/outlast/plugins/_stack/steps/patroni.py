@@ -1,4 +1,7 @@
-"""The steps that change a running Patroni cluster. Each finds the roles itself, and skips what is done."""
+"""Generates the steps that apply a fix to a running Patroni cluster.
+
+Each step finds the nodes' current roles itself, and skips work that is already done.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ _READ_AT_START: Final = ("data_dir", "config_dir", "bin_dir", "pgpass")
 
 
 def changed_keys(old: Mapping[str, object], new: Mapping[str, object]) -> dict[KeyPath, object]:
-    """Return the new value of each key that differs. A removed key has None."""
+    """Return the new value of each nested key that differs, by key path. A removed key has the value None."""
     before, after = dict(_leaves(old)), dict(_leaves(new))
     changed = {path: after.get(path) for path in before | after if before.get(path) != after.get(path)}
     return {path: value for path, value in changed.items() if path in after or dig(new, *path) is None}
@@ -61,7 +64,7 @@ def _lists_secret(value: object) -> bool:
 
 
 def edit_config_options(settings: Mapping[KeyPath, object]) -> list[str]:
-    """Return the options of ``patronictl edit-config`` for some dynamic settings."""
+    """Return the options of ``patronictl edit-config`` that apply `settings`."""
     words = []
     for path, value in settings.items():
         option, name = ("-p", path[-1]) if path[:-1] == PARAMETERS else ("-s", ".".join(path))
@@ -70,7 +73,7 @@ def edit_config_options(settings: Mapping[KeyPath, object]) -> list[str]:
 
 
 class PatroniRollout:
-    """The steps for the dynamic configuration, and for the edits of the files that Patroni's service reads."""
+    """Builds the steps that change Patroni's dynamic configuration and the files that its service reads."""
 
     def __init__(
         self, before: Stack, after: Stack, edits: Sequence[FileEdit], server_edits: Sequence[FileEdit]
@@ -116,7 +119,7 @@ class PatroniRollout:
         ]
 
     def changes(self) -> list[str]:
-        """Return the steps that make the change and check it."""
+        """Return the steps that apply the fix to Patroni and check the result."""
         return [
             *(self._dynamic_steps() if self._dynamic else ()),
             *self._edit_steps(),
@@ -147,7 +150,7 @@ class PatroniRollout:
         return host_steps(text, {self._nodes[0].name: [LOAD_FUNCTIONS, *lines]}, is_tested=is_tested)
 
     def _version_checks(self) -> Iterator[str]:
-        """Patroni silently ignores a setting that it does not know."""
+        """Yield steps that check Patroni's version for each new setting, since an older Patroni silently ignores it."""
         names = {
             path[-1] for keys in (self._dynamic, *self._own.values()) for path, value in keys.items() if value
         }
@@ -194,7 +197,11 @@ class PatroniRollout:
         )
 
     def _manual_steps(self) -> list[str]:
-        """patronictl replaces a whole list, which would print its password or overwrite it with the copy's."""
+        """Return a step that asks the user to edit by hand any list setting that contains a password.
+
+        patronictl can only replace a whole list. The command would show the password, or overwrite it with the
+        placeholder from the copied files.
+        """
         keys = ", ".join(".".join(path) for path, value in self._dynamic.items() if _lists_secret(value))
         if not keys:
             return []
@@ -240,7 +247,10 @@ class PatroniRollout:
         ]
 
     def _restart_steps(self) -> list[str]:
-        """Restart each Patroni that started before its files changed, and the primary's after a switchover."""
+        """Return the steps that restart each Patroni whose files changed since it started.
+
+        The standbys come first. The primary follows, after a switchover if another node can be promoted.
+        """
         sync = ["wait_for has_sync_standby"] if self._is_synchronous and len(self._nodes) > 1 else []
 
         def guarded(role: str, *lines: str) -> Callable[[PatroniHost], list[str]]:

@@ -1,4 +1,4 @@
-"""What the steps know about the hosts that run Patroni, and the shell functions with which they check them."""
+"""Describes the Patroni hosts for the steps of a fix, and generates the shell functions that check those hosts."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ LOAD_FUNCTIONS: Final = f". {WORK_DIRECTORY}/{FUNCTIONS_FILE}"
 
 @dataclass(frozen=True, slots=True)
 class PatroniHost:
-    """A host that runs Patroni. local: its own configuration, with the fix applied."""
+    """A host that runs Patroni. `local` is the node's local Patroni configuration."""
 
     service: HostService
     local: PatroniLocalConfig
@@ -51,7 +51,7 @@ class PatroniHost:
 
     @property
     def patronictl(self) -> list[str]:
-        """The program, which is beside the one that the user's own unit starts."""
+        """The command for patronictl. If the user's unit starts Patroni by its path, use the same directory."""
         host, starts = self.service.host, self.service.unit.directives.get("ExecStart", ())
         argv = self.service.argv if any(host.files[start.path].origin for start in starts) else []
         programs = [
@@ -61,7 +61,7 @@ class PatroniHost:
 
     @property
     def api_url(self) -> str:
-        """Where the other members reach its REST API."""
+        """The URL at which the other members reach this node's REST API."""
         api = self.local.settings.below("restapi")
         address = api["connect_address"].text or api["listen"].text or ":8008"
         address = re.sub(r"^(0\.0\.0\.0|\*|\[?::\]?)?(?=:\d+$)", self.service.host.address, address)
@@ -69,7 +69,7 @@ class PatroniHost:
 
     @property
     def has_variables(self) -> bool:
-        """Whether its unit holds a part of its configuration."""
+        """Whether Patroni's unit sets any ``PATRONI_*`` environment variables."""
         names = self.service.unit.environment(self.service.host.text)
         return any(name.startswith("PATRONI_") for name in names)
 
@@ -80,7 +80,7 @@ def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
 
 
 def functions(node: PatroniHost, nodes: Sequence[PatroniHost]) -> str:
-    """Return a host's shell functions. They ask the running cluster, because roles change."""
+    """Return the shell functions that the steps use on a host. They query the live cluster, because roles change."""
     members = "|".join(
         re.sub(r"([][.*+?(){}|^$\\])", r"\\\1", host_facts(node.service.host)["member"]) for node in nodes
     )
@@ -112,7 +112,10 @@ def _ctl(node: PatroniHost) -> str:
 
 
 def _curl(node: PatroniHost) -> str:
-    """These requests only read, and send no password, so the server's certificate is not verified."""
+    """Return the curl command for Patroni's REST API.
+
+    The server's certificate is not verified, because these requests only read and send no password.
+    """
     words = ["curl", "-sf", "-m", "5", "--noproxy", "*"]
     if node.local.settings["restapi.certfile"].text:
         words.append("--insecure")

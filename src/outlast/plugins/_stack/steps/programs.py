@@ -1,4 +1,4 @@
-"""The steps for the files of proxies, stores, repmgr and systemd."""
+"""Generates the steps that edit the files of proxies, the DCS, repmgr and systemd."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from outlast.plugins._stack.steps.shell import WAIT_S, host_steps
 _RELOADED: Final = ("haproxy", "keepalived", "pgbouncer")
 _PGBOUNCER_READS_AT_START: Final = {"listen_addr", "listen_port", "unix_socket_dir", "user", "so_reuseport"}
 _REGISTERED: Final = {"conninfo", "priority", "location", "node_name"}
-"""repmgrd reads these from the table repmgr.nodes, not from the nodes' files."""
+"""The settings that need ``repmgr register --force``: repmgrd reads them from the table repmgr.nodes."""
 _SETTLE_S: Final = 5
-"""A program that rejects its file exits soon after systemctl has returned."""
+"""The seconds to wait before checking a service. A program with a bad file exits soon after systemctl returns."""
 
 
 def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
-    """Return the steps that make some edits and put them into effect, one host after another."""
+    """Return the steps that make `edits` and reload or restart the affected services, one host after another."""
     by_program: dict[str, dict[str, list[FileEdit]]] = {}
     for edit in edits:
         owner = owner_of(edit)
@@ -52,13 +52,19 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
 
 
 def _runs(service: HostService) -> list[str]:
-    """Return the commands that fail unless a service runs. Debian's unit of repmgrd stays active after its exit."""
+    """Return the commands that fail unless a service is running.
+
+    For repmgrd they also look for the process, because Debian's unit stays active after the daemon has exited.
+    """
     has_process = ["ps -C repmgrd"] if service.program == "repmgrd" else []
     return [f"systemctl is-active {shlex.quote(service.unit.name)}", *has_process]
 
 
 def _verb(edits: Sequence[FileEdit]) -> str:
-    """Return how systemctl puts a service's edits into effect, or "" if it need not or Patroni's steps do."""
+    """Return "restart" or "reload", whichever applies a service's edits.
+
+    Return "" if neither is needed, or if the steps for Patroni or PostgreSQL handle the service.
+    """
     owner, settings = owner_of(edits[0]), [edit for edit in edits if not is_unit_file(edit)]
     if owner is None or owner.program in ("patroni", "postgres"):
         return ""
@@ -99,7 +105,7 @@ def _command(edits: Sequence[FileEdit]) -> list[str]:
 
 
 def _check(service: HostService) -> list[str]:
-    """Return the program's own check of its files, if it has one."""
+    """Return the command with which a program validates its configuration, or [] if it has none."""
     program = next(
         (word for word in service.argv[:1] if word.endswith(f"/{service.program}")), service.program
     )
@@ -112,7 +118,7 @@ def _check(service: HostService) -> list[str]:
 
 
 def repmgr_command(service: HostService) -> list[str]:
-    """Return how root runs repmgr with the file of a repmgrd."""
+    """Return the command with which root runs repmgr, using the configuration file of a repmgrd service."""
     program = next(
         (word.removesuffix("d") for word in service.argv[:1] if word.endswith("bin/repmgrd")), "repmgr"
     )

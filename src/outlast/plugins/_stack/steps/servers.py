@@ -1,4 +1,4 @@
-"""The steps for PostgreSQL's own files, and the check that a parameter is in force."""
+"""Generates the steps that edit PostgreSQL's configuration files and check that new values are in effect."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ SQL
 
 
 def function_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
-    """Return the step that saves the functions with which the other steps query PostgreSQL, and tries them."""
+    """Return the steps that install the shell functions for querying PostgreSQL, and test the login."""
     commands = {
         host.name: [
             *saved(_FUNCTIONS_FILE, f"{WAIT_FOR}\n{_sql(stack, host)}\n{_CHECKS}"),
@@ -139,7 +139,7 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
 
 
 def parameter_steps(parameters: Mapping[str, Mapping[str, object]]) -> list[str]:
-    """Return the step that checks some parameters, by host, and flushes what was written without fsync."""
+    """Return the steps that check that each host's `parameters` are in effect, and run sync if fsync was turned on."""
     commands = {
         host: [
             _LOAD,

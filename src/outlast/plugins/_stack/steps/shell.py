@@ -1,4 +1,4 @@
-"""The form of a step that has a command: ``TEXT On HOST[, HOST...], run as root: COMMAND``."""
+"""Formats the steps of a fix that have a shell command, as ``TEXT On HOST[, HOST...], run as root: COMMAND``."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 from outlast.plugins.postgres.editing._untested import untested
 
 WORK_DIRECTORY: Final = "/root/outlast-fix"
-"""On each host. It holds the steps' scripts, and the backups."""
+"""The directory on each of the user's hosts that holds the steps' scripts and the backups of edited files."""
 WAIT_S: Final = 180
 WAIT_FOR: Final = f"""\
 wait_for() {{
@@ -26,6 +26,7 @@ def host_steps(text: str, commands: Mapping[str, Iterable[str]], *, is_tested: b
     A command runs in a subshell, so that a failure stops it without closing the shell that it was pasted into.
 
     Args:
+        text: The description of the step.
         commands: The lines of each host's command. A host without lines is left out.
         is_tested: Whether Outlast's tests run this step on a real cluster.
     """

@@ -1,4 +1,4 @@
-"""Provides Patroni's watchdog device, and checks it without opening it, which would arm it."""
+"""Generates the steps that set up Patroni's watchdog device. The checks never open it, because that would arm it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from outlast.plugins._stack.steps.shell import host_steps
 
 
 def device_steps(nodes: Sequence[PatroniHost]) -> list[str]:
-    """Return the steps that must succeed on every node before a file requires the device."""
+    """Return the steps that must succeed on every node before Patroni is configured to require the watchdog."""
     return [
         *host_steps(
             "Give Patroni a watchdog device, now and at each start.",
@@ -27,7 +27,10 @@ def device_steps(nodes: Sequence[PatroniHost]) -> list[str]:
 
 
 def _provide(node: PatroniHost) -> list[str]:
-    """A drop-in loads the module, because some distributions keep modules-load.d from loading softdog."""
+    """Return the shell lines that give Patroni a watchdog device, now and at each start.
+
+    A systemd drop-in loads softdog, because some distributions keep modules-load.d from loading it.
+    """
     device, user = node.local.watchdog_device, node.service.unit.get("User", "root")
     directory = shlex.quote(f"/etc/systemd/system/{node.service.unit.name}.service.d")
     is_usual = device in (DEFAULT_WATCHDOG, f"{DEFAULT_WATCHDOG}0")
@@ -59,7 +62,7 @@ def _check(node: PatroniHost) -> list[str]:
 
 
 def armed_steps(nodes: Sequence[PatroniHost]) -> list[str]:
-    """Return the step that checks the result."""
+    """Return the steps that check that the primary's Patroni has the watchdog device open."""
     commands = {}
     for node in nodes:
         device = f'"$(realpath {shlex.quote(node.local.watchdog_device)})"'

@@ -49,7 +49,7 @@ _LABELS: Final = {
 
 
 def stated_versions(stack: Stack) -> dict[str, str]:
-    """Return the version of each program on the user's own hosts. If hosts differ, it lists their versions."""
+    """Return the version of each program on the user's hosts. Differing versions are joined with commas."""
     found = {
         label: {host.versions[program] for host in stack.hosts if program in host.versions}
         for program, label in _LABELS.items()
@@ -60,7 +60,7 @@ def stated_versions(stack: Stack) -> dict[str, str]:
 @cache
 def _version_of(program: Path) -> str:
     flag = "-v" if program.name == "haproxy" else "--version"
-    if program.name == "repmgrd":  # as root, it refuses even to print its version
+    if program.name == "repmgrd":  # repmgrd refuses to run as root, even for --version
         program = program.with_name("repmgr")
     return version_number(printed_by("env", f"LD_LIBRARY_PATH={programs.library_path()}", str(program), flag))
 
@@ -91,14 +91,14 @@ def _fetch_hint(version: str) -> str:
 
 
 class LabPrograms:
-    """The programs that a stack runs on this machine. Its methods raise UnavailableError."""
+    """Chooses the builds of the programs that a stack runs on this machine. The methods raise UnavailableError."""
 
     def __init__(self, spec: ClusterSpec, stack: Stack, postgres: PostgresInstall) -> None:
         self.spec, self.stack, self.postgres = spec, stack, postgres
         self._needs_raft = uses_raft(stack)
 
     def by_host(self) -> dict[str, programs.HostPrograms]:
-        """Return the builds of each host."""
+        """Return the builds that each host runs, by host name."""
         for name in self.spec.bin.keys() - {"postgres"}:
             if not running(self.stack, name):
                 raise UnavailableError(f"bin.{name} would have no effect, because no host runs {name}")
@@ -116,7 +116,7 @@ class LabPrograms:
         }
 
     def prepared(self) -> ClusterSpec:
-        """Return the cluster with these versions, their differences, and the synchronous mode that they read."""
+        """Return the spec with the lab's versions, their lab differences, and the effective synchronous mode."""
         nodes = running(self.stack, "patroni")
         section: dict[str, JsonValue] = {**STACK.of(self.spec), "versions": {**self._versions()}}
         return replace(
@@ -126,7 +126,7 @@ class LabPrograms:
         )
 
     def _versions(self) -> dict[str, str]:
-        """Return the version of each program. If hosts differ, it lists their versions."""
+        """Return the version of each program in the lab. Differing versions are joined with commas."""
         found: dict[str, set[str]] = {RAN: {self.postgres.version}}
         for service in running(self.stack, *_LABELS):
             if version := self._version(service):
@@ -138,7 +138,7 @@ class LabPrograms:
         }
 
     def fit(self) -> list[LabDifference]:
-        """Adapt the stack's files to these programs, and return how the lab differs from the user's hosts."""
+        """Adapt the stack's files to the chosen builds, and return how the lab differs from the user's hosts."""
         found = list(substitute_features(self.stack, self.postgres))
         for service in running(self.stack, *_LABELS):
             found += self._mismatches(service)
@@ -150,7 +150,7 @@ class LabPrograms:
         return installed_patroni(_wanted_patroni(host), needs_raft=self._needs_raft) or bundled_patroni()
 
     def _etcd(self, host: StackHost) -> Path | None:
-        """Prefer the user's version, and then one of the same series."""
+        """Return the etcd to run: the one from ``--bin``, or else preferably the user's version or minor series."""
         if own := own_program(self.spec, "etcd"):
             if not _version_of(own):
                 raise UnavailableError(f"bin.etcd: {own} --version did not print a version")
@@ -169,7 +169,7 @@ class LabPrograms:
         return programs.locate(service.program)
 
     def _version(self, service: HostService) -> str:
-        """Return "" for a program that is among the host's own files."""
+        """Return the version of the program that a service runs in the lab, or "" if the user supplied its binary."""
         own = service.host.files.get("".join(service.argv[:1]))
         if own and own.content.startswith(b"\x7fELF"):
             return ""
@@ -183,7 +183,7 @@ class LabPrograms:
         host, name, version = service.host, service.program, self._version(service)
         if name in ("patroni", "postgres"):
             stated = host.versions.get("postgres", self.postgres.version)
-            # The system reports another major version.
+            # Report only a different minor version here. `AsWrittenSystem.prepare` reports a different major version.
             if stated != self.postgres.version and version_key(stated)[0] == self.postgres.major:
                 yield self._mismatch("postgres", stated, self.postgres.version)
         stated = host.versions.get(name, "")

@@ -16,14 +16,14 @@ _PROGRAMS: Final = {
     "repmgr": "repmgrd",
     "pgpool2": "pgpool",
 }
-"""Other names of the programs."""
+"""Maps the alternative names of programs in versions.txt to the names that Outlast uses."""
 
 
 def read_versions(stack: Stack, file: HostFile) -> None:
     """Give each host the versions that a file lists for it. Raises ConfigError.
 
-    A line without a version, or for an unknown host, is a difference. Only Patroni's version changes what runs enough
-    to prevent a pass.
+    A line without a version, or for an unknown host, is recorded as a lab difference. It prevents a pass only for
+    Patroni, whose version changes the cluster's behaviour the most.
     """
     stack.versions_file = file
     hosts = {host.address: host for host in stack.hosts}

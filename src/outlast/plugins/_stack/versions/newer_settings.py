@@ -1,4 +1,4 @@
-"""Leaves out the settings that the user's program knows and the lab's older one does not."""
+"""Removes the settings that the user's version of a program supports and the lab's older version does not."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ _HARMLESS: Final = {
     "repmgrd": r"log_\w+|pg_backupapi_\w+",
     "haproxy": r"tune\..+|ssl-.+|ocsp-update\..+|log-.+|guid(-prefix)?|stats-file|thread-.+|cpu-.+",
 }
-"""The newer settings that cannot affect a failover."""
+"""For each program, a pattern for the newer settings that cannot affect a failover."""
 _LAG_LIMIT: Final = "delay_threshold_by_time"
 _LISTS: Final = ("databases", "users", "peers")
-"""PgBouncer's sections whose keys are the user's own names, and whose values hold options."""
+"""PgBouncer's sections in which a key is a user-defined name, such as a database, and a value lists options."""
 
 
 class _StatedKey(NamedTuple):
-    """The name of a setting in a host's file. is_option: whether it shares its line with others."""
+    """A setting's name and position in a host's file. `is_option` means that it shares its line with other options."""
 
     path: str
     line: int
@@ -50,10 +50,8 @@ class _StatedKey(NamedTuple):
 def leave_out_newer_settings(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
     """Remove the settings that a program lacks from the lab's copies of its files, and yield a difference for each.
 
-    A program contains the name of every setting that it knows, so this needs no list of them.
-
-    Args:
-        label: The name and the version of the lab's program.
+    A setting counts as supported if its name occurs in the binary at `program`, so no list of settings is needed.
+    `label` is the name and version of that program, for messages.
     """
     if service.program not in _HARMLESS or service.config not in service.host.files:
         return
@@ -75,9 +73,10 @@ def leave_out_newer_settings(service: HostService, program: Path, label: str) ->
 
 
 def ignored_lag_limit(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Yield a difference if a file limits the lag of reads by time, which Pgpool-II before 4.4 silently ignores.
+    """Yield a difference if a file sets ``delay_threshold_by_time``, which Pgpool-II before 4.4 silently ignores.
 
-    It is for a user who states no version. Any other unknown name may then be obsolete or misspelt instead of newer.
+    This check is for when the user's version is unknown. Other unknown settings are not reported then, because they may
+    be obsolete or misspelt instead of newer.
     """
     if service.config not in service.host.files:
         return
@@ -96,12 +95,12 @@ def ignored_lag_limit(service: HostService, program: Path, label: str) -> Iterat
 
 
 def _text(service: HostService, path: str) -> str:
-    """Return the lab's copy of a file, with the lines that the program sees."""
+    """Return the text of the lab's copy of a file, decoded byte for byte."""
     return service.host.files[path].content.decode("latin-1")
 
 
 def _conf_keys(service: HostService) -> Iterator[_StatedKey]:
-    """Pgpool-II's keys may end in the number of a server, which is not part of the name."""
+    """Yield the settings in the files of Pgpool-II or repmgr, without Pgpool-II's trailing server numbers."""
     kind = "pgpool" if service.program == "pgpool" else "repmgr"
     for path, line in lines_with_includes(service.config, service.host.files, partial(_text, service), kind):
         if line.value is not None and line.name not in INCLUDES:
@@ -125,7 +124,10 @@ def _pgbouncer_keys(service: HostService) -> Iterator[_StatedKey]:
 
 
 def _haproxy_keys(service: HostService) -> Iterator[_StatedKey]:
-    """Every branch of a condition counts. A section's header stays, or its lines would join the section before it."""
+    """Yield the keywords in HAProxy's files, including those in every branch of an ``.if``.
+
+    Section headers are skipped, because removing one would attach its lines to the previous section.
+    """
     for path in (service.config, *service.more_configs):
         for number, line in enumerate(_text(service, path).split("\n"), start=1):
             try:

@@ -16,13 +16,22 @@ from outlast.plugins._stack.versions.patroni_fetch import patroni_folder
 from outlast.systems.programs import printed_by
 
 INSTALLING: Final = "/run/outlast/installing"
-"""Exists until the cluster is up. Meanwhile, the helper through which Patroni starts PostgreSQL imports only what it
-uses. Later, its start-up time is part of the downtime."""
+"""A marker file that exists until the cluster is first up.
+
+While it exists, the helper process through which Patroni starts PostgreSQL skips unneeded imports. Afterwards the
+helper runs unchanged, because its start-up time is part of the measured downtime.
+"""
 RAFT_VOTER: Final = "/run/outlast/raft-voter"
-"""Exists on the future standbys until the first node is the primary. They form Raft's quorum, but do not bootstrap."""
+"""A marker file that keeps a Patroni from bootstrapping the cluster, while it still votes in Raft.
+
+It exists on the future standbys until the first node is the primary.
+"""
 INITDB_COPIES: Final = "/run/outlast/initdb"
-"""While this directory exists, a data directory is taken from the archive in it that has the same options and password.
-Without one, initdb runs, and its result is added unless initdb is a script or has put the WAL elsewhere."""
+"""The directory of cached initdb results on a host: one tar archive for each set of options and password.
+
+While the directory exists, Patroni unpacks a matching archive instead of running initdb. If none matches, initdb runs
+and its result is added, unless initdb is a script or has put the WAL elsewhere.
+"""
 _COPYING_INITDB: Final = f"""\
 def initdb_or_copy(server, *options):
     import hashlib, shutil, subprocess
@@ -89,10 +98,10 @@ class PatroniBuild:
     """An installed Patroni.
 
     Attributes:
-        directory: Holds the package ``patroni``.
-        has_raft: Whether it has pysyncobj, which the DCS ``raft`` needs.
-        is_fetched: Whether the directory holds libraries that take precedence over Python's own.
-        prefixes: Those of its Python, unless that is Outlast's.
+        directory: The directory that holds the package ``patroni``.
+        has_raft: Whether pysyncobj is installed, which the DCS ``raft`` needs.
+        is_fetched: Whether Outlast fetched this build. Its libraries then take precedence over Python's own.
+        prefixes: The installation prefixes of the build's Python. It is empty if the build uses Outlast's Python.
     """
 
     version: str
@@ -103,7 +112,7 @@ class PatroniBuild:
     prefixes: tuple[str, ...] = ()
 
     def launchers(self) -> dict[str, str]:
-        """Return the script for each of its programs."""
+        """Return the launcher script of each Patroni program, such as patronictl, by name."""
         place = "0" if self.is_fetched else "len(sys.path)"
         start = f"#!{self.python}\nimport sys\nsys.path.insert({place}, {str(self.directory)!r})\n"
         return {name: start + code for name, code in _LAUNCHERS.items()}
@@ -112,7 +121,7 @@ class PatroniBuild:
 @cache
 def bundled_patroni() -> PatroniBuild:
     """Return the Patroni that is installed with Outlast. Raises UnavailableError."""
-    from importlib.metadata import version  # here: it is slow to import
+    from importlib.metadata import version  # imported here, because it is slow to load
 
     package = find_spec("patroni")
     if package is None or package.origin is None:
@@ -134,7 +143,7 @@ def own_patroni(program: Path) -> PatroniBuild:
     """Return the build that a ``patroni`` script starts. Raises UnavailableError."""
     with program.open("rb") as script:
         words = script.readline(1000).decode(errors="replace").removeprefix("#!").split()
-    # pip starts a script through sh if the path of its Python is long.
+    # Also try the python3 beside the script, because pip writes a /bin/sh shebang if Python's path is long.
     pythons = (*words[:1], str(program.resolve().with_name("python3")))
     for python in (
         python for python in pythons if "python" in Path(python).name and os.access(python, os.X_OK)

@@ -29,13 +29,13 @@ def changed_settings(stack: Stack, patroni: HostService, version: str, other: st
     def is_between(release: str) -> bool:
         return is_older(version, release) != is_older(other, release)
 
-    # Variables are left out, because the lab adds some of its own.
+    # Read only the files and not the environment variables, because the lab sets some variables itself.
     local = PatroniLocalConfig(read_local_settings(patroni.config_sources()))
     dynamic = Deployment(stack).patroni.dynamic_in("")
     for stated, settings in ((dynamic.stated, DYNAMIC_SETTINGS), (local.stated, NODE_SETTINGS)):
         for setting in settings:
             is_used = setting.is_set_by(stated[setting.key].value)
-            # The lab creates the roles that its workload needs.
+            # Ignore the settings that do not affect a drill. For example, the lab creates the workload's roles itself.
             is_relevant = setting.key not in ("bootstrap.users", "postgresql.proxy_address")
             if is_used and is_relevant and setting.is_known_to(version) != setting.is_known_to(other):
                 yield setting.key

@@ -21,13 +21,13 @@ from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
 OLDEST_PATRONI: Final = "2.1"
 _RELEASE: Final = re.compile(r"[1-9][0-9]?(\.(0|[1-9][0-9]?)){2}")
 _OLDER_LIBRARIES: Final = ("ydiff==1.2", "prettytable<3.12", "urllib3<2", "click<8.2", "python-dateutil<3")
-"""Patroni sets no upper bounds, and releases before 4.0.4 fail with today's versions of some libraries."""
+"""The library versions for Patroni before 4.0.4, which sets no upper bounds and fails with newer libraries."""
 _IMPORTS: Final = "import patroni.ctl, patroni.ha, patroni.dcs.etcd3, patroni.dcs.consul, patroni.dcs.raft"
 _IMPORT_TIMEOUT_S: Final = 60.0
 
 
 def patroni_folder(version: str) -> Path:
-    """Return a release's directory, which is either complete or absent. Its modules are built for this Python."""
+    """Return the cache directory of a Patroni release for this Python version. It is either complete or absent."""
     return cache_folder() / "patroni" / f"{version}-{sys.implementation.cache_tag}"
 
 

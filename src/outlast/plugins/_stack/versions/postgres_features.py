@@ -1,4 +1,4 @@
-"""Makes up for the ways in which a build of PostgreSQL differs from a distribution's."""
+"""Compensates for the differences between the lab's PostgreSQL build and a Linux distribution's build."""
 
 from __future__ import annotations
 
@@ -19,19 +19,20 @@ from outlast.plugins.postgres.builds.fetch_consent import may_fetch
 from outlast.plugins.postgres.builds.install import BUILD, PostgresInstall
 
 _SOCKET_DIRECTORY: Final = "/run/postgresql"
-"""The default of Debian's and Red Hat's builds. Other builds use /tmp."""
+"""The default socket directory of Debian's and Red Hat's builds. Other builds use /tmp."""
 _COMPRESSION: Final = r"""\b((?:wal|default_toast)_compression["']?[ \t]*[:= ][ \t]*["']?)"""
 _HBA_METHOD: Final = r"""(?m)^[ \t"'-]*(?:local|host\w*)(?:[ \t]+\S+){2,4}[ \t]+"""
 
 
 @dataclass(frozen=True, slots=True)
 class BuildFeature:
-    """Something that PostgreSQL has only if it was compiled in.
+    """An optional feature that PostgreSQL has only if it was compiled in.
 
     Attributes:
-        symbol: A function that such a build calls.
-        used_by: A pattern for the settings that need it.
-        substitute: What can replace the value after the pattern's first group without affecting a failover.
+        symbol: The name of a function that occurs in the server binary only if it has the feature.
+        used_by: A regular expression for the settings that need the feature.
+        substitute: A value that can replace the feature without affecting a failover, or "". It is put after the first
+            group of `used_by`.
     """
 
     name: str
@@ -76,7 +77,10 @@ def _essential_lack(stack: Stack, postgres: PostgresInstall) -> str:
 
 
 async def provide_features(stack: Stack, postgres: PostgresInstall, progress: Callable[[str], None]) -> None:
-    """Fetch a build if this one lacks a feature without a substitute, and the user agrees. Raises UnavailableError."""
+    """Fetch another build if this one lacks a feature that has no substitute, and if the user agrees.
+
+    Raises UnavailableError if the download fails.
+    """
     lack, major = _essential_lack(stack, postgres), str(postgres.major)
     if lack and not fetched(major) and await may_fetch(f"{lack}. Fetch it from conda-forge (about 40 MB)?"):
         await fetch(major, progress)
@@ -117,10 +121,11 @@ def _substituted(file: HostFile, feature: BuildFeature) -> HostFile:
 
 
 def socket_links(stack: Stack, host: StackHost, postgres: PostgresInstall) -> dict[str, str]:
-    """Return the link that lets a build whose default socket directory is /tmp act like a distribution's."""
+    """Return the socket symlink that makes a build that defaults to /tmp work like a distribution's build."""
     server, port = postgres.bin_dir / "postgres", host_facts(host)["port"]
     if not port or not server.is_file() or _contains(server, _SOCKET_DIRECTORY):
         return {}
     usual, own = (f"{directory}/.s.PGSQL.{port}" for directory in (_SOCKET_DIRECTORY, "/tmp"))
-    # If the files state the directory, only the build's clients use their default.
+    # If the files set the socket directory, the build's clients still look in /tmp. Otherwise the server listens in
+    # /tmp, and other clients look in the usual directory.
     return {own: usual} if "unix_socket_directories" in _settings(stack, host) else {usual: own}

@@ -38,7 +38,7 @@ def upgraded_listing(listing: bytes, version: str) -> bytes:
 
 
 def upgrade_steps(before: Stack, after: Stack) -> list[str]:
-    """Return the step for the hosts whose Patroni changes. It has no command, because packaging differs."""
+    """Return the step that upgrades Patroni, or [] if no version changes. It has no command, as packaging varies."""
     old = {host.name: host.versions.get("patroni") for host in before.hosts}
     new = {
         host.name: version

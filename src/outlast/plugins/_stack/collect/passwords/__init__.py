@@ -1,4 +1,4 @@
-"""Finds the secrets in collected files and replaces them. Everything else must stay, because the copy has to run."""
+"""Finds the secrets in collected files and replaces them. All other text is kept, because the copy has to run."""
 
 from outlast.plugins._stack.collect.passwords.replacement import Passwords
 

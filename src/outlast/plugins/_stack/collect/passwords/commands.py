@@ -13,11 +13,13 @@ _MAX_ARGUMENTS: Final = 100
 
 
 class _PasswordOption(NamedTuple):
-    """The options in which some programs take a password.
+    """The command-line options in which a family of programs takes a password.
 
     Attributes:
-        after_user: What separates the user from the password, if the option takes both.
-        is_attached: The password must follow without a space; otherwise, the program asks for it.
+        programs: A regular expression for the programs' names.
+        options: The options that take the password.
+        after_user: The separator between the user and the password, if the option takes both.
+        is_attached: Whether the password must follow the option without a space, as in ``mysql -pSECRET``.
     """
 
     programs: str
@@ -27,7 +29,7 @@ class _PasswordOption(NamedTuple):
 
 
 class _Argument(NamedTuple):
-    """A word of a command. In ``-p'x'``, the option is -p and the place is that of the x."""
+    """One argument of a shell command. For ``-p'x'``, `option` is ``-p``, and `place` is the position of ``x``."""
 
     place: SecretPlace
     option: str
@@ -63,7 +65,7 @@ _PRINT: Final = re.compile(r"""\b(?:echo(?: +-[neE]+)*+|printf(?: +["']?%s(?:\\+
 
 
 def in_options(file: SourceFile) -> Iterator[SecretPlace]:
-    """Yield the passwords in options. The same option of another program may be a port or a flag."""
+    """Yield the passwords in the options of known programs. In other programs, ``-p`` may be a port or a flag."""
     for known in _OPTIONS:
         position = 0
         for program in re.finditer(
@@ -82,7 +84,7 @@ def in_options(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def in_user_options(file: SourceFile) -> Iterator[SecretPlace]:
-    """Yield the password of ``--user user:password``, whatever the program. A container takes a group there."""
+    """Yield the password in ``--user user:password``. Docker and Podman are skipped: they take ``user:group``."""
     for option in re.finditer(r"""[\s"'](?:-u|--user)[ =]++""", file.text):
         word = file.word(option.end(), ";&|)")
         password = word and file.after_user(word[0])
@@ -102,7 +104,7 @@ def in_standard_input(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def _arguments(file: SourceFile, position: int) -> list[_Argument]:
-    """Return the words up to the end of a command."""
+    """Return the arguments from `position` to the end of the shell command."""
     arguments: list[_Argument] = []
     while len(arguments) < _MAX_ARGUMENTS:
         if gap := _GAP.match(file.text, position):
@@ -128,9 +130,11 @@ def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argume
         elif attached and attached[0].rstrip("=") in known.options:
             place = file.place(argument.start + attached.end(), argument.end)
         previous = argument.value
-        if known.after_user and re.fullmatch(r"-[a-zA-Z]+u", previous):  # curl -fsu
+        # -u can end a group of flags, as in curl -fsu.
+        if known.after_user and re.fullmatch(r"-[a-zA-Z]+u", previous):
             previous = "-u"
-        if place and not file.is_quoted(place) and place.value.endswith(")"):  # the end of $(...)
+        # Drop the parenthesis that closes a $(...).
+        if place and not file.is_quoted(place) and place.value.endswith(")"):
             place = file.place(place.start, place.end - 1)
         if place and known.after_user:
             place = file.after_user(place, known.after_user)

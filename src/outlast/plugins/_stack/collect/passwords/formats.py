@@ -54,7 +54,10 @@ _FORMATS: Final = (
         r"""(?i)(?:auth|login|cred(?:ential)?s)(?: ?= ?)?\([^,()\n]{1,80}, *(['"])(?P<secret>[^'"\n]+)\1\)""",
     ),
 )
-"""Patterns for a file's path and for a secret in it. The first pattern that covers a place counts."""
+"""Pairs of regular expressions: the first selects files by path, and the second finds a secret in them.
+
+If two matches overlap, the earlier pair wins.
+"""
 
 
 def in_formats(file: SourceFile) -> Iterator[SecretPlace]:

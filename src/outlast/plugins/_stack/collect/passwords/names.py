@@ -1,4 +1,7 @@
-"""Judges the name of a setting or a variable, in any spelling: DBPASS, PASSWORD_REPL, repo1-s3-key, apiToken2."""
+"""Classifies a setting's or variable's name by whether its value is likely to be a secret.
+
+Any naming style is recognised: DBPASS, PASSWORD_REPL, repo1-s3-key, apiToken2.
+"""
 
 from __future__ import annotations
 
@@ -9,21 +12,21 @@ from typing import Final
 
 
 class NameKind(enum.Enum):
-    """What a name says about its value."""
+    """The kind of value that a setting's name suggests."""
 
     SECRET = enum.auto()
     LOGIN = enum.auto()
-    """``user:password``, or a token."""
+    """The value is ``user:password``, or a token."""
     USER = enum.auto()
-    """A user, who may be followed by a password or by a group."""
+    """The value is a user name, which may be followed by ``:password`` or ``:group``."""
     MAYBE_SECRET = enum.auto()
-    """For example ``key``: the value decides."""
+    """The name is ambiguous, such as ``key``. The value is a secret only if it looks like one."""
     PUBLIC = enum.auto()
     """Not a secret, even if the value looks random."""
     UNKNOWN = enum.auto()
 
 
-# The patterns apply to a name in small letters, with "_" around each word and without digits.
+# The patterns below match a normalised name: lower case, without digits, and with "_" around each word.
 _SECRET: Final = re.compile(
     r"passw(?:or[dt]|d)?s?|pass_?phrase|passcode|secrets?(?!ar)|tokens?(?=_)"
     r"|(?:(?<!by)(?<!com)(?<!ask)(?<!sur)pass|pwd?|pswd?|psk|pword|_salt|_community)(?=_)"
@@ -41,7 +44,7 @@ _ABOUT_SECRET: Final = re.compile(
     r"|_(?:len|min|max|type|method|mode|format|algorithm|policy|ttl|timeout|age|days|count|retries|expiry|expires"
     r"|lifetime|url|uri|endpoint|env|environment|name|var|field|header|query|authentication|required|enabled|msg|message|usage)_"
 )
-"""Words that, after a word such as "password", name something about it."""
+"""Suffixes that make a name describe a secret instead of holding it, as in ``password_file`` or ``token_ttl``."""
 _OWNER: Final = re.compile(r"_(?:user|username|id|host|server|prefix|ref|status|result|state)_$")
 _NOT_SECRET: Final = re.compile(
     r"^_no_|nopasswd|^_(?:load|import)_credential|pool_passwd|_(?:proxy|fastcgi|first)_pass_$|pub(?:lic)?_?key"
@@ -56,7 +59,7 @@ _PUBLIC: Final = re.compile(
 
 @functools.lru_cache(maxsize=1024)
 def name_kind(name: str) -> NameKind:
-    """Return what a name says about its value."""
+    """Return the kind of value that a setting's name suggests."""
     spelled = re.sub(r"(?i)s3.key", "access_key", name)
     words = "_".join(["", *re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", spelled), ""]).lower()
     if _NOT_SECRET.search(words):

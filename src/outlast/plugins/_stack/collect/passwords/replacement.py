@@ -1,4 +1,4 @@
-"""Replaces secrets with random ones. Those that were equal stay equal, and those that differed still differ."""
+"""Replaces secrets with random values. Equal secrets get the same replacement, and different ones do not."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _STATED_NAME: Final = re.compile(
     r"""["']?([\w.-]++)(?!:)"""
 )
 _PREFIX_CHARS: Final = 6
-"""Every secret that is not a plain word has at least this many characters."""
+"""The length of the prefix by which secrets are indexed. Any shorter secret matches `_PLAIN_WORD`."""
 
 
 def _md5(text: str) -> str:
@@ -32,7 +32,10 @@ def _md5(text: str) -> str:
 
 
 def _is_hash_of(place: SecretPlace, password: str) -> bool:
-    """Sources: RFC 5802, and pg_authid in PostgreSQL's manual."""
+    """Return whether the value at `place` is a SCRAM or MD5 hash of `password`.
+
+    Sources: RFC 5802, and pg_authid in PostgreSQL's manual.
+    """
     if scram := re.fullmatch(r"SCRAM-SHA-256\$(\d{1,5}):(.+)\$.+:(.+)", place.value):
         with contextlib.suppress(ValueError):
             salted = hashlib.pbkdf2_hmac(
@@ -43,20 +46,23 @@ def _is_hash_of(place: SecretPlace, password: str) -> bool:
 
 
 class Passwords:
-    """The replacements for the secrets of some files, given as paths and texts.
+    """Finds the secrets in a set of files, and replaces each secret consistently in all of them.
+
+    The files are given as pairs of path and text.
 
     Attributes:
-        notes: What the user should check.
+        notes: Warnings about replacements that the user should check.
     """
 
     def __init__(self, files: Iterable[tuple[str, str]]) -> None:
         self._places = {file: find_secrets(SourceFile(*file)) for file in dict.fromkeys(files)}
-        # 32 letters and digits need no quoting, and are also valid as Consul's gossip key.
+        # A replacement has 32 letters and digits, so it needs no quoting and is also valid as Consul's gossip key.
         self._new: dict[str, str] = defaultdict(lambda: "pw" + secrets.token_hex(15))
         self._known: set[str] = set()
         for (path, text), places in self._places.items():
             file = SourceFile(path, text)
-            # What a comment calls a password may be an example, or a name that other files need.
+            # A password in a comment may be only an example, or a name that other files need. It is replaced elsewhere
+            # only if it looks like a real password.
             self._known.update(
                 place.value
                 for place in places
@@ -64,7 +70,7 @@ class Passwords:
                 or values.is_mixed(place.value)
                 or values.is_random(place.value)
             )
-        # A password such as "postgres" is also a name, so it is replaced only where it is stated as a password.
+        # A password such as "postgres" is also a name, so it is replaced only where it is used as a password.
         paths = " ".join(path for path, _ in self._places)
         names = {name for _, text in self._places for name in _STATED_NAME.findall(text)}
         self._words = {
@@ -94,7 +100,10 @@ class Passwords:
         return text
 
     def _without_known(self, text: str) -> str:
-        """Replace the secrets that were found elsewhere. A short one is replaced only as a whole word."""
+        """Return `text` with the secrets that were found elsewhere replaced.
+
+        Short secrets match only as whole words.
+        """
         parts, position = [], 0
         for start in range(len(text)):
             for secret in self._by_prefix.get(text[start : start + _PREFIX_CHARS], ()):

@@ -22,7 +22,7 @@ _SEARCHES: Final = (
     shapes.in_comments,
     shapes.random_strings,
 )
-"""Where two searches overlap, the earlier one counts, because it knows better where the secret ends."""
+"""The searches in order of precedence. Where matches overlap, the earlier search wins, as it is more precise."""
 
 
 def find_secrets(file: SourceFile) -> list[SecretPlace]:
@@ -44,7 +44,8 @@ def _is_literal(file: SourceFile, place: SecretPlace) -> bool:
     is_single_quoted = re.fullmatch(
         r"[\w \t]++=\$?'|[^\"']*\s(?:-\w ?|--[\w-]+[ =]|echo )'", file.before(place.start)
     )
-    is_hash = re.match(r"\$\w{1,4}\$.{20}|SCRAM-SHA-256\$\d", place.value)  # it has $ between its fields
+    # The $ signs in a hash are not variables.
+    is_hash = re.match(r"\$\w{1,4}\$.{20}|SCRAM-SHA-256\$\d", place.value)
     if is_single_quoted or is_hash:
         return True
     return not values.is_reference(place.value, in_shell=file.is_script or file.is_environment)

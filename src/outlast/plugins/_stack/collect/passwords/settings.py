@@ -26,9 +26,12 @@ _NAME_AND_SIGN: Final = re.compile(
 _ASKS_FOR_PASSWORD: Final = re.compile(
     r"\b(?:psql|pg_\w+|pcp_\w+|(?:create|drop|vacuum)(?:db|user)|mysql\w*)\s"
 )
-"""These programs take no value after --password."""
+"""Matches the programs whose ``--password`` takes no value, and prompts for the password instead."""
 _MAX_INNER_NAMES: Final = 30
-"""A value can hold further settings. Beyond this many, only plain secrets are read, or "a=a=a=..." takes minutes."""
+"""How many ``name=value`` pairs nested in one value are fully examined.
+
+After that, only names that clearly denote a secret are examined. Without the limit, "a=a=a=..." takes minutes.
+"""
 _CHECKSUM_TOOL: Final = re.compile(r"\b(?:sha\d*|md5)sum\b|hashlib|openssl dgst")
 
 
@@ -115,7 +118,7 @@ def _children(name: str, node: Node) -> list[tuple[str, Node]]:
 def _scalar(file: SourceFile, node: ScalarNode) -> SecretPlace:
     written = file.text[node.start_mark.index : node.end_mark.index].rstrip()
     end = node.start_mark.index + len(written)
-    start = end - len(re.sub(r"\A(?:[&!]\S*\s*)+", "", written))  # after an anchor or a tag
+    start = end - len(re.sub(r"\A(?:[&!]\S*\s*)+", "", written))  # skip an anchor or a tag
     quote_chars = int(node.style in ("'", '"'))
     return SecretPlace(start + quote_chars, end - quote_chars, node.value)
 
@@ -130,7 +133,7 @@ def _is_assignment(file: SourceFile, match: re.Match[str], kind: NameKind) -> bo
         before = file.before(match.start())
         if is_option:
             return name != "--password" or not _ASKS_FOR_PASSWORD.search(before)
-        if before.endswith("configure set "):  # the AWS command line
+        if before.endswith("configure set "):  # as in "aws configure set NAME VALUE"
             return True
         if file.is_script or file.is_in_comment(start):
             return kind is NameKind.SECRET and bool(re.match(r"'[^\s']", file.text[start : start + 2]))
@@ -159,10 +162,10 @@ def _array(file: SourceFile, start: int) -> list[SecretPlace]:
 
 
 def _value(file: SourceFile, match: re.Match[str], kind: NameKind) -> SecretPlace | None:
-    """Return the value after a name. Where it ends depends on what is around it."""
+    """Return the value that follows a matched name, or None. The file type and the quoting decide where it ends."""
     sign, start, before = match["sign"], match.end("sign"), file.before(match.start())
     if "=" in sign and sign[-1] in " \t" and sign[0] == "=" and re.match(r"\w+=(?!=)", file.after(start)):
-        return None  # "password= user=app"
+        return None  # the value is empty, as in "password= user=app"
     if not (word := file.word(start, _stops(file, match))):
         return None
     place, end = word

@@ -23,7 +23,7 @@ _URL: Final = re.compile(r"""https?://(?P<host>[^/\s'"]*+)(?P<rest>[^\s'"<>]*+)"
 _CALLBACK: Final = re.compile(
     r"(?i)hook|hc-ping|healthcheck|heartbeat|cronitor|nosnch|ntfy|/(?:ping|push|notify|trigger|integrations?)/"
 )
-"""Marks a URL that lets whoever knows it post a message."""
+"""Matches webhook and monitoring URLs. Such a URL is a secret, because anyone who knows it can post to it."""
 _MENTION: Final = re.compile(
     r"(?i)\b(?:pass(?:word|wd|phrase)?|pwd?|secret|token|login|cred(?:ential)?s|key)\b"
 )
@@ -33,7 +33,7 @@ _LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.
 _PUBLIC_DATA: Final = re.compile(
     r"-----BEGIN [A-Z\d ]{1,40}-----(?:[^-]|-(?!----))*+|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
 )
-"""Certificates, public SSH keys and fingerprints."""
+"""Matches data that looks random but is public: certificates, public SSH keys and fingerprints."""
 
 
 def private_keys(file: SourceFile) -> Iterator[SecretPlace]:
@@ -56,7 +56,8 @@ def in_urls(file: SourceFile) -> Iterator[SecretPlace]:
                     r"(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)++", part[0]
                 )
             elif values.is_hexadecimal(part[0]):
-                is_token = len(part[0]) not in (40, 64)  # a commit or a checksum
+                # These are the lengths of a commit ID and a SHA-256 checksum.
+                is_token = len(part[0]) not in (40, 64)
             else:
                 is_token = len(part[0]) >= 16 and values.is_random(part[0])
             if is_token:
@@ -77,7 +78,7 @@ def in_comments(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def random_strings(file: SourceFile) -> Iterator[SecretPlace]:
-    """Yield long random strings. A hexadecimal one without a name is more often a checksum, so it stays."""
+    """Yield long random strings. Hexadecimal strings are skipped, because an unnamed one is usually a checksum."""
     text = _PUBLIC_DATA.sub(lambda match: " " * len(match[0]), file.text)
     for match in _LONG_WORD.finditer(text):
         if not values.is_random(match[0]) or re.fullmatch(r"(?:0x)?[\da-fA-F-]+", match[0]):

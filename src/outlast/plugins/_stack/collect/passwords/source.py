@@ -1,4 +1,4 @@
-"""A collected file, and how a value is written in it."""
+"""Reads quoted and unquoted values at given positions of a collected file."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 _CONTEXT_CHARS: Final = 300
 _MAX_VALUE_CHARS: Final = 4096
-"""With these limits, the time to search a file grows only with its size, even if it is one long line."""
+"""This limit and `_CONTEXT_CHARS` keep the search time linear in a file's size, even if it is one long line."""
 
 _QUOTED: Final = re.compile(
     r"""(?P<mark>''(?=[^\s'])|\\['"]) (?:'{4}|.)+? (?P=mark)  # quoted inside a quoted value
@@ -20,7 +20,7 @@ _COMMENT: Final = re.compile(r"^\s*(?:[;!]|//|--\s)|(?:^|\s)#")
 
 
 class SecretPlace(NamedTuple):
-    """Where a value is written.
+    """The position of a possible secret in a file's text.
 
     Attributes:
         value: The value without quotes and escapes.
@@ -36,7 +36,7 @@ class SecretPlace(NamedTuple):
 
 
 class SourceFile:
-    """The path and the text of a file."""
+    """A collected file, with helpers that read the text around a position."""
 
     def __init__(self, path: str, text: str) -> None:
         self.path, self.text = path, text
@@ -46,11 +46,11 @@ class SourceFile:
         self.is_yaml = path.endswith((".yml", ".yaml", ".json"))
 
     def before(self, position: int) -> str:
-        """Return the end of the line up to a position."""
+        """Return the text of the line before `position`, at most `_CONTEXT_CHARS` characters."""
         return self.text[max(0, position - _CONTEXT_CHARS) : position].rpartition("\n")[2]
 
     def after(self, position: int) -> str:
-        """Return the line from a position on."""
+        """Return the text of the line from `position` on, at most `_MAX_VALUE_CHARS` characters."""
         return self.text[position : position + _MAX_VALUE_CHARS].partition("\n")[0]
 
     def is_in_comment(self, position: int) -> bool:

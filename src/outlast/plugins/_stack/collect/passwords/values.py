@@ -1,4 +1,4 @@
-"""Judges a value by its looks: a path, a reference, a name, a password or a random token."""
+"""Classifies a value by its form: a path, a variable reference, a name, a password or a random token."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def is_mixed(value: str) -> bool:
 def is_random(value: str) -> bool:
     """Return whether a value changes between capitals, small letters and digits more often than words do.
 
-    Entropy does not tell them apart: a long identifier has as many different characters as a short token.
+    Entropy cannot tell tokens from identifiers: a long identifier has as many different characters as a short token.
     """
     pieces = _PIECE.findall(value)
     separators = len(re.findall(r"[-_./:,=\s]", value.rstrip("=")))
@@ -91,10 +91,10 @@ def is_hexadecimal(value: str) -> bool:
 
 
 def is_reference(value: str, *, in_shell: bool) -> bool:
-    """Return whether a value comes from variables or commands, and has no password of its own around them."""
+    """Return whether a value is built from variables or commands, with no literal password in the remaining text."""
     if re.match(r"\\?\$[\w{(@*]|`" if in_shell else r"\$\(|`.*`$|\$\d$|\$[a-z_]+(?:/|::)", value):
         return True
-    # Outside a shell, "pa$SWORD" is a password.
+    # Outside a shell, a $ inside a word does not start a variable: "pa$SWORD" is a password.
     variable = r"\$[A-Z_][A-Z_\d]*\b|\$\(.*" if in_shell else r"(?<![^\s:=])\$[A-Z_][A-Z_\d]*$"
     rest, count = re.subn(rf"\$\{{[^{{}}]*\}}|{variable}", "", value)
     return count > 0 and not is_like_password(rest)
