@@ -20,7 +20,7 @@ RECREATE: Final = (
 
 
 class ComposeEditor(ConfigEditor):
-    """The editor for the variables that Bitnami's PostgreSQL images share. Mounted files have their own editors."""
+    """Edits the environment variables that Bitnami's PostgreSQL images share. Mounted files have their own editors."""
 
     formats = ("compose",)
 

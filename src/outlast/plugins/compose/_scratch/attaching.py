@@ -1,4 +1,4 @@
-"""Describes the cluster of a scratch project, and records it as an attached lab."""
+"""Describes the cluster in a temporary copy of a Compose project, and registers it as an attached lab."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ _OTHER_POOLER: Final = re.compile(r"pgcat|pgdog|odyssey|pgagroal|supavisor|proxy
 def deployed_spec(
     project: ScratchProject, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
 ) -> ClusterSpec:
-    """Return the cluster whose files are below ``top``. entry: the user's, or "". Raises ConfigError."""
+    """Return the spec of the cluster whose files are below `top`. Raises ConfigError.
+
+    `entry` is the entry point that the user chose, or "" to detect it.
+    """
     document = describe([str(top)])
     document |= {"name": as_name(project.files[0].parent.name), "differences": []}
     of_units = [
@@ -63,7 +66,10 @@ def deployed_spec(
 
 
 def _left_out(found: JoinedCluster, model: ComposeModel, file: Path) -> Iterator[LabDifference]:
-    """Yield each container that may be a node or a proxy which has not joined. The rest must not pass for the whole."""
+    """Yield a decisive difference for each container that looks like a node or a proxy but has not joined.
+
+    Otherwise a test of only part of the cluster could pass as a test of all of it.
+    """
     for other in found.others:
         if other.resembles(found.members):
             reason = (
@@ -90,7 +96,11 @@ def _may_be_proxy(container: SurveyedContainer, model: ComposeModel) -> bool:
 
 
 def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeModel) -> str:
-    """Return the proxy that the other containers' variables name, or else the published one, or else the outermost."""
+    """Return the connection string of the proxy that the application most likely uses.
+
+    The proxy that other containers' variables name is preferred, and then a proxy with a published port. If that does
+    not identify exactly one, the fallback is the stack's usual entry point.
+    """
     facts, usual = facts_of(spec), entry_addresses(spec)
     proxies = {(listener.service.host.name, listener.port) for listener in listeners_of(stack_of(spec))}
     texts = [
@@ -110,15 +120,18 @@ def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeMo
 
 
 async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: ClusterSpec) -> None:
-    """Record a project as a lab of the same name. Raises NotJoinedError if its entry point takes no login.
+    """Register a project as an attached lab. Raises NotJoinedError if no login works at its entry point.
 
     Args:
-        agent: The directory of ``ProjectControl``.
+        name: The name of the project, which is also the lab's name.
+        agent: The directory of the ``ProjectControl`` agent.
+        found: The cluster's containers.
         spec: The deployment, as it was read from this copy or from an earlier one.
     """
     folder, facts, superuser = lab_folder(name), facts_of(spec), found.logins[0]
     clients, (user, password), database = await _client_login(found, spec)
-    others = {role: word for role, word in reversed(found.logins) if word}  # so that logs hide them too
+    # Store the other roles' passwords too, so that they are redacted from logs.
+    others = {role: word for role, word in reversed(found.logins) if word}
     passwords = others | {superuser[0]: superuser[1], user: password}
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
@@ -163,7 +176,7 @@ def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec
 
 
 async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, Login, str]:
-    """Return the entry point in this copy, a login that it takes, and the database to which that leads."""
+    """Return the connection string of this copy's entry point, a login that works there, and the actual database."""
     stack, entry = stack_of(spec), conninfo_to_dict(facts_of(spec)["entry"])
     members = {member.host: member for member in found.members}
     owners = {str(own.ip): members[host.name] for host in stack.hosts for own in host.addresses}
@@ -172,7 +185,7 @@ async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, L
         owners[address].address if address in owners else address for address in addresses
     )
     if entry.get("sslmode") == "verify-full":
-        entry["sslmode"] = "require"  # the certificates name no address of a copy
+        entry["sslmode"] = "require"  # the certificates do not cover the copy's addresses
     stated = [member.environment.get("POSTGRES_DB") for member in found.members]
     databases = [entry["dbname"]] if "dbname" in entry else [*filter(None, stated), "postgres", spec.database]
     accepted: list[tuple[str, Login, str]] = []

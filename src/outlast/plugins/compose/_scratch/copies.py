@@ -24,15 +24,15 @@ from outlast.plugins.compose._scratch.running_files import write_versions
 from outlast.systems.wait import wait_for
 
 _RECOVERY_S: Final = 30.0
-"""How long a used copy may take to become healthy. After that, a new one is quicker."""
+"""How many seconds a used copy may take to become healthy. After that, starting a new copy is quicker."""
 
 
 class ProjectCopy:
-    """Starts and replaces the copy. Its lab has the project's name.
+    """Starts and replaces the temporary copy of a Compose project, and attaches it as a lab of the same name.
 
     Attributes:
-        folder: The lab's directory. What is stored there may hold passwords, and is removed with the lab.
-        programs: Those of each host, once the first copy has started.
+        folder: The lab's directory. Its files may hold passwords, and are removed with the lab.
+        programs: The programs that run on each host. It is empty until the first copy has started.
     """
 
     def __init__(self, project: ScratchProject, progress: Callable[[str], None]) -> None:
@@ -48,7 +48,7 @@ class ProjectCopy:
         return cluster
 
     async def start(self, top: Path, files: Mapping[Path, bytes]) -> JoinedCluster:
-        """Start a fresh copy with some of the user's files replaced, and write its own files below ``top``."""
+        """Start a fresh copy in which `files` replace the user's files. Save the containers' files below `top`."""
         await self.project.start(files)
         self._agent.mkdir(exist_ok=True)
         await self._control.start_agent()
@@ -56,12 +56,14 @@ class ProjectCopy:
         if not self.programs:
             await write_versions(self._control, found.members, top)
         self.programs = found.programs
-        for member in found.members:  # so that its restart policy brings it back at the same address
+        # Occupy the free IP addresses below each container's address. Docker assigns the lowest free one, so a
+        # restarted container then gets the same address again.
+        for member in found.members:
             await self._control.take_lower_addresses(member.assigned_addresses)
         return found
 
     async def attach(self, found: JoinedCluster, spec: ClusterSpec) -> None:
-        """Record the lab. Raises ClusterError."""
+        """Register the copy as an attached lab. Raises ClusterError."""
         try:
             await attach_copy(self.project.name, self._agent, found, spec)
         except NotJoinedError as error:
@@ -77,7 +79,7 @@ class ProjectCopy:
             raise await NotJoinedError(error.message, culprit).with_log(self._control) from None
 
     async def recovered_primary(self) -> str | None:
-        """Return the primary of a used copy, or None if that has been damaged."""
+        """Return the primary of a used copy, or None if the copy has not fully recovered."""
         cluster = self.cluster()
         try:
             primary = await healthy_primary(cluster, self._progress, _RECOVERY_S)
@@ -90,7 +92,10 @@ class ProjectCopy:
         return primary
 
     async def restart(self, spec: ClusterSpec, fix: ProjectFix) -> str:
-        """Replace the copy with one that has a fix, and return its primary. Raises ClusterError or UnavailableError."""
+        """Replace the copy with a new copy that has `fix`, and return its primary.
+
+        Raises ClusterError or UnavailableError.
+        """
         top = self.folder / "current"
         found = await self.start(top, fix.files)
         fix.check_copy(top)

@@ -1,4 +1,4 @@
-"""Turns a fix of the containers' files into a patch of the project's files, and into settings for the rest."""
+"""Translates a fix of the containers' files into a patch of the Compose project and ``patronictl`` commands."""
 
 from __future__ import annotations
 
@@ -43,19 +43,21 @@ _NOT_BUILT: Final = (
 
 @dataclass(slots=True)
 class ProjectFix:
-    """A fix in the terms of the user's project.
+    """A fix, expressed as changes to the user's Compose project.
 
     Attributes:
-        files: The new content of some of its files.
-        diffs: The same as a patch.
-        expected: The lines that those must bring into the containers' files, by ``HOST/PATH``.
-        bootstrap_only: Those of the containers' files in which it changes nothing but ``bootstrap.dcs``.
-        dynamic: The changes of Patroni's dynamic configuration.
-        edits_live: Whether the patch lacks some of those, so that patronictl must make them.
-        misses_image: Whether a copy has shown that the patch does not reach those files, with the same effect.
-        patronictl: The command that runs it in a node's container.
-        obstacle: Why no copy can be given this fix, or "". The report then prints its settings with this reason.
-        start_error: Why a copy with this fix has failed, or "". No further copy is then started with it.
+        files: The new content of each changed project file.
+        diffs: The same changes as diffs.
+        expected: The lines that must appear in the containers' files after the change, by ``HOST/PATH``.
+        bootstrap_only: The containers' files in which the fix changes only ``bootstrap.dcs``.
+        dynamic: The changes to Patroni's dynamic configuration.
+        edits_live: Whether the patch lacks some of the `dynamic` changes, so that patronictl must make them.
+        misses_image: Whether a copy has shown that the patch does not reach the files in `bootstrap_only`. patronictl
+            then makes the `dynamic` changes too.
+        patronictl: The command that runs patronictl in a node's container.
+        obstacle: Why this fix cannot be applied to a copy, or "". The report then prints the fix's settings with this
+            reason.
+        start_error: Why a copy with this fix has failed, or "". No further copy is then started with the fix.
     """
 
     files: dict[Path, bytes] = field(default_factory=dict)
@@ -93,10 +95,10 @@ class ProjectFix:
         return any("parameters" in key and NEED_RESTART.fullmatch(key[-1]) for key in self.dynamic)
 
     def check_copy(self, top: Path) -> None:
-        """Check the files of a copy that was built with the patch.
+        """Check that the patch has reached the containers' files, which are saved below `top`.
 
         Raises:
-            UnavailableError: One of them lacks a change that patronictl cannot make instead.
+            UnavailableError: A file lacks a change that patronictl cannot make instead.
         """
         for file, lines in self.expected.items():
             text = (top / file).read_text(errors="replace") if (top / file).exists() else ""
@@ -113,7 +115,7 @@ class ProjectFix:
 def project_fix(
     spec: ClusterSpec, fixed: ClusterSpec, sources: ProjectSources, members: Sequence[SurveyedContainer]
 ) -> ProjectFix:
-    """Return the difference between a deployment and its fixed form. Raises ConfigError."""
+    """Return the changes to the project that turn the deployment `spec` into `fixed`. Raises ConfigError."""
     top, patch = Path(facts_of(spec)["files"][0]), facts_of(fixed)["patch"]
     containers, contents = {member.host: member for member in members}, patched(patch)
     old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
@@ -159,7 +161,7 @@ def project_fix(
 
 
 def _with_restarts(sources: ProjectSources, texts: dict[Path, str], services: set[str]) -> dict[Path, str]:
-    """Give some services a restart policy, in the last Compose file that has each."""
+    """Add a restart policy to each of `services`, in the last Compose file that defines the service."""
     for service in sorted(services):
         for file in reversed(sources.compose_files):
             text = texts.get(file) or "".join(sources.lines[file])
@@ -179,5 +181,5 @@ def _differs_only_in_bootstrap(path: Path, text: str) -> bool:
 
 
 def _words(line: str) -> tuple[str, ...]:
-    """An entrypoint may quote or indent a setting differently."""
+    """Return a line's words, for a comparison that ignores quoting and indentation, which an entrypoint may change."""
     return tuple(re.findall(r"\w+", line))

@@ -1,4 +1,4 @@
-"""Turns a resolved Compose model into that of a copy which shares nothing with the user's own project."""
+"""Rewrites a resolved Compose configuration so that a copy shares nothing with the user's own project."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ _BRIDGE_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.b
 
 
 class IsolatedModel:
-    """The model of a scratch copy.
+    """The Compose configuration of a temporary copy, isolated from the user's project.
 
     Args:
-        resolved: The user's model, which is not modified.
+        resolved: The user's configuration, which is not modified.
         name: The copy's project name.
-        files: Receives the paths that the copy mounts.
-        moved: The networks whose fixed subnets are in use.
+        files: Collects the paths that must be copied, because the containers mount them.
+        moved: The networks that must get new subnets, because their fixed subnets are in use.
 
     Attributes:
-        model: It must not be started if there are refusals.
+        model: The copy's configuration. It must not be started if there are refusals.
         refusals: "KEY: REASON" for everything that cannot be isolated.
-        changes: For each kind of key, and what the copy does instead, the names of the services or other parts.
+        changes: The names of the affected services, networks or volumes, by (changed key, what the copy does instead).
     """
 
     def __init__(
@@ -97,7 +97,7 @@ class IsolatedModel:
             self._note("image", "builds it under a tag of its own", key)
 
     def _isolate_names(self, key: str, service: ComposeModel) -> None:
-        """Keep the name of the user's container as an alias, because the configuration may dial it."""
+        """Replace a container's fixed name with a network alias, because the configuration may connect to that name."""
         service.pop("profiles", None)  # Compose has already left out the inactive services
         if service.get("scale", service.get("deploy", {}).get("replicas", 1)) > 1:
             self._note("replicas", "resolves the service's name, but not those of your containers", key)
@@ -119,7 +119,8 @@ class IsolatedModel:
                 self._note(option, "leaves them out, so that your proxies and agents ignore the copy", key)
         if service.get("logging", {}).get("driver", "json-file") != "json-file":
             self._note("logging", "keeps the logs on this machine", key)
-        service["logging"] = {"driver": "json-file"}  # the daemon's default may also ship them
+        # The daemon's default driver may also send logs elsewhere.
+        service["logging"] = {"driver": "json-file"}
         service.pop("develop", None)
 
     def _isolate_mounts(self, key: str, service: ComposeModel) -> None:
@@ -176,9 +177,10 @@ class IsolatedModel:
 
 
 def _refuse_unknown_names(service: ComposeModel) -> None:
-    """Make the lookup of an unknown host fail at once, as it does with a route out.
+    """Make the DNS lookup of an unknown host fail at once, as it would on a network with internet access.
 
-    The resolver of Docker 20 does not answer if it cannot forward a query. With ``ndots``, it forwards no plain name.
+    The resolver of Docker 20 does not answer if it cannot forward a query. With ``ndots`` set, it does not try to
+    forward a name without a dot.
     """
     options = service.setdefault("dns_opt", [])
     if not any(option.startswith("ndots:") for option in options):
@@ -187,14 +189,15 @@ def _refuse_unknown_names(service: ComposeModel) -> None:
 
 
 def name_gateways(model: ComposeModel, gateways: Mapping[str, str]) -> None:
-    """Add the gateways, by network, to the containers' ``/etc/hosts``.
+    """Add the gateway addresses, given by network, to the containers' ``/etc/hosts``.
 
-    Outlast's clients connect from there. A server that looks up their name would otherwise wait for the resolver.
+    Outlast's clients connect from these addresses. A server's reverse lookup of a client would otherwise wait for the
+    resolver.
     """
     for service in model["services"].values():
         own = [gateways[network] for network in service.get("networks", ()) if network in gateways]
         stated = service.get("extra_hosts", [])
-        if isinstance(stated, dict):  # early versions of Compose 2
+        if isinstance(stated, dict):  # Early versions of Compose 2 give a mapping instead of a list.
             stated = [f"{name}:{address}" for name, address in stated.items()]
         if own:
             service["extra_hosts"] = [
@@ -204,12 +207,12 @@ def name_gateways(model: ComposeModel, gateways: Mapping[str, str]) -> None:
 
 
 def path_of(text: str) -> Path:
-    """Return a path of a resolved model, in which Compose has doubled each dollar sign."""
+    """Convert a path from a resolved Compose configuration, in which each dollar sign is doubled, to a Path."""
     return Path(text.replace("$$", "$"))
 
 
 def text_of(path: Path) -> str:
-    """Return a path as a model must state it."""
+    """Convert a Path to text for a Compose configuration, doubling each dollar sign."""
     return str(path).replace("$", "$$")
 
 
@@ -218,5 +221,5 @@ def _short_tag(image: str) -> str:
 
 
 def _without_extensions(mapping: ComposeModel) -> ComposeModel:
-    """Drop the ``x-`` keys, of which ``x-bake`` can tag and push images."""
+    """Drop the ``x-`` extension keys, because ``x-bake`` can tag and push images."""
     return {key: value for key, value in mapping.items() if not key.startswith("x-")}

@@ -1,4 +1,4 @@
-"""Finds the keys of a resolved Compose model that no scratch copy can isolate. An unknown key is one of them.
+"""Finds the keys of a resolved Compose configuration that a temporary copy cannot isolate, including unknown keys.
 
 Source: the Compose Specification's schema, and the output of ``docker compose config``.
 """
@@ -35,7 +35,7 @@ _CAPABILITIES: Final = frozenset(
     SYS_CHROOT IPC_LOCK NET_ADMIN NET_BROADCAST SYS_NICE SYS_PTRACE SYS_RESOURCE
     """.split()  # noqa: SIM905
 )
-"""Docker's defaults, and those that reach no further than the container's own namespaces."""
+"""The allowed capabilities: Docker's defaults, and others that affect only the container's own namespaces."""
 _NETWORK_KEYS: Final = frozenset(
     {
         "name",

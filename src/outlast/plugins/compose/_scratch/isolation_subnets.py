@@ -1,4 +1,4 @@
-"""Decides what becomes of a project's fixed subnets, which only one network on a machine can have."""
+"""Decides whether a copy must use other subnets than the project's fixed ones, which may already be in use."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Subnet = IPv4Network | IPv6Network
 
 _ADDRESS: Final = re.compile(r"(?<![\d.])(\d{1,3}(?:\.\d{1,3}){3})(?!\d)(/\d+)?")
 _CATCH_ALL_BITS: Final = 8
-"""A shorter prefix is a default route, or the half of one that a VPN sets."""
+"""The shortest prefix that counts as a real subnet. Shorter ones are default routes, or a VPN's /1 routes."""
 
 
 def subnets_in_use() -> list[Subnet]:
@@ -39,6 +39,8 @@ def place_subnets(
     """Return the networks that must move to other subnets, and "KEY: REASON" for those that cannot be isolated.
 
     Args:
+        model: The resolved Compose configuration.
+        in_use: The subnets that this machine already uses.
         texts: The names and contents of the files that the containers may read.
     """
     pools = [
@@ -67,7 +69,7 @@ def place_subnets(
 
 
 def _mentions(model: ComposeModel, texts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, Subnet]]:
-    """Yield the addresses and ranges that the services' settings and files state, each after its place."""
+    """Yield (location, subnet) for each IPv4 address or range in the services' settings and files."""
     settings: Mapping[str, object] = {
         "configs": model.get("configs"),
         **{f"services.{key}": service | {"networks": None} for key, service in model["services"].items()},

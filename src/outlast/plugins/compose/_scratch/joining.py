@@ -33,14 +33,23 @@ from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 _JOIN_TIMEOUT_S: Final = 300.0
 _SETTLED_S: Final = 8.0
-"""How long the same programs must run. An entrypoint may start the manager some time after the server."""
+"""How many seconds the set of running programs must stay unchanged before the cluster counts as complete.
+
+An entrypoint may start the manager some time after the server.
+"""
 _DOUBT_S: Final = 45.0
-"""The same, while a container that resembles the cluster's runs none of its programs."""
+"""Replaces `_SETTLED_S` while a container looks like a cluster member but has not joined."""
 _CRASH_LOOP_S: Final = 30.0
-"""How long a container may keep crashing while nothing else starts. It may crash until another one is ready."""
+"""How many seconds a container may keep crashing while no other program starts.
+
+Some crashes are normal, because a container may restart until another one is ready.
+"""
 _LOG_LINES: Final = 12
 _LOG_DELAY_S: Final = 0.1
-"""A last line may be stamped just after its container has ended. Docker waits this long before a restart."""
+"""The seconds after a container's exit for which log lines still count as part of that run.
+
+A last line may be stamped just after the exit. Docker waits this long before a restart.
+"""
 _STACK_FRAME: Final = re.compile(r'(?m)^ +File ".*\n(?: {4}.*\n)*|^Traceback .*\n|^\s*\n')
 _HINT: Final = "check that docker compose up works with empty volumes; for a route out, add --allow-network"
 _UNRESOLVED: Final = re.compile(r"could not resolve address|host not found in upstream")
@@ -61,17 +70,17 @@ Login = tuple[str, str]
 
 
 class NotJoinedError(ClusterError):
-    """The cluster is not complete. culprit: the container whose log should explain that."""
+    """Raised while the cluster is incomplete. `culprit` is the container whose log most likely explains why."""
 
     def __init__(self, message: str, culprit: SurveyedContainer, hint: str = _HINT) -> None:
         super().__init__(message, hint=hint)
         self.culprit = culprit
 
     async def with_log(self, control: ProjectControl) -> ClusterError:
-        """Return the error to report."""
+        """Return a ClusterError that adds the end of the culprit's log to this error's message."""
         secrets = [password for _, password in await _environment_logins([self.culprit], control) if password]
         log = b""
-        with contextlib.suppress(HostError):  # its logging driver keeps none
+        with contextlib.suppress(HostError):  # the container's logging driver may keep no log
             log = await control.docker(self.culprit.name, "logs", tail="all", until=self._log_end())
         text = _STACK_FRAME.sub("", log[-65536:].decode(errors="replace"))
         lines = [redacted_log(line, secrets)[:300] for line in text.splitlines()[-_LOG_LINES:]]
@@ -84,7 +93,7 @@ class NotJoinedError(ClusterError):
         return ClusterError(f"the cluster did not come up: {self.message}\n{quoted}", hint=hint)
 
     def _log_end(self) -> float | None:
-        """Return when a crashing container last ended. What it has logged since then lacks the reason."""
+        """Return when a crash-looping container last exited, or None. Later log lines do not show why it crashed."""
         if not self.culprit.keeps_crashing:
             return None
         return datetime.fromisoformat(self.culprit.details["State"]["FinishedAt"]).timestamp() + _LOG_DELAY_S
@@ -92,13 +101,13 @@ class NotJoinedError(ClusterError):
 
 @dataclass(frozen=True, slots=True)
 class JoinedCluster:
-    """The cluster in a project.
+    """The cluster that a project's containers have formed.
 
     Attributes:
-        members: Its containers, the primary's first.
-        ports: That of each node's server, by host.
-        logins: Those that the containers reveal. The first is a superuser's.
-        others: The remaining containers.
+        members: The cluster's containers, starting with the primary.
+        ports: PostgreSQL's port on each node, by host.
+        logins: The logins that were found in the containers' files and variables. The first is a superuser.
+        others: The containers that are not part of the cluster.
     """
 
     members: list[SurveyedContainer]
@@ -119,10 +128,10 @@ async def wait_until_joined(
     expected: Mapping[str, Sequence[str]],
     progress: Callable[[str], None],
 ) -> JoinedCluster:
-    """Return the cluster, and write its files below ``top``. Raises ClusterError or UnavailableError.
+    """Wait until the cluster has formed, save its files below `top`, and return it.
 
-    Args:
-        expected: The programs of each host in an earlier copy of the project, or {}.
+    `expected` has the programs of each host in an earlier copy of the project, or is empty. Raises ClusterError or
+    UnavailableError.
     """
     deadline, settled, reported = scaled_deadline_ns(_JOIN_TIMEOUT_S), 0, set[str]()
     last: Mapping[str, Sequence[str]] | None = None
@@ -166,12 +175,12 @@ def _steady_programs(containers: Sequence[SurveyedContainer]) -> set[tuple[str, 
 
 
 def _suspicion(container: SurveyedContainer) -> tuple[bool, bool, int]:
-    """Order containers so that the first is the most likely reason for an incomplete cluster."""
+    """Return a sort key that puts first the container most likely to be the reason for an incomplete cluster."""
     return not container.has_ended, not container.keeps_crashing, len(container.programs)
 
 
 def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping[str, Sequence[str]]) -> None:
-    """Raise NotJoinedError while a container is still to start a program."""
+    """Raise NotJoinedError if a container has not started one of its programs yet."""
     members = [container for container in containers if container.programs]
     if all(container.state == "done" for container in containers):
         raise UnavailableError(
@@ -192,7 +201,7 @@ def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping
             raise NotJoinedError(f"{container.host} is still in its entrypoint", container)
     if not any("postgres" in member.programs for member in members):
         waiting = [container for container in containers if container.state != "done"]
-        # An application may well have ended for want of its database.
+        # Prefer to blame a database container. An application may have exited only because its database is down.
         servers = [
             container for container in waiting if container.resembles(members) and not container.programs
         ]
@@ -224,7 +233,7 @@ def _require_support(member: SurveyedContainer) -> None:
 async def _joined(
     containers: Sequence[SurveyedContainer], control: ProjectControl, top: Path
 ) -> JoinedCluster:
-    """Return the largest group of servers with one system identifier, and the programs around it."""
+    """Return the cluster: the largest group of servers with one system identifier, and the supporting containers."""
     members = [container for container in containers if container.programs]
     await write_hosts(control, members, top)
     stack = with_units(read_directory(str(top)))
@@ -304,7 +313,10 @@ async def _environment_logins(
 
 
 async def log_in(dsn: str, known: Sequence[Login], query: str) -> tuple[Login, tuple[Any, ...]]:
-    """Return the first login for which a query has a row, and that row. Raises ClusterError with the first reason."""
+    """Return the first login for which `query` returns a row, and that row.
+
+    If there is none, raises ClusterError with the reason why the first login failed.
+    """
     reasons = []
     for user, password in known:
         try:

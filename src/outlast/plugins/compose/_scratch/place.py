@@ -39,7 +39,7 @@ _STARTED_BY_HAND: Final = (
 
 @contextlib.asynccontextmanager
 async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIterator[AttachedPlace]:
-    """Start a copy of a project, and remove it after a with block. Raises OutlastError."""
+    """Start a copy of a project for the ``with`` block, and remove it afterwards. Raises OutlastError."""
     if others := [setting for setting in request.settings if not setting.startswith(_ENTRY)]:
         raise ConfigError(
             f"{others[0].partition('=')[0]} cannot be set with --compose; edit your files", key="--set"
@@ -62,7 +62,8 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
             spec = replace(spec, accept_differences=request.accept_differences)
             await copy.attach(found, spec)
             await copy.first_primary(found)
-        except ClusterError as error:  # not a verdict: the isolation of the copy may be the reason
+        # This is no verdict on the cluster, because the copy's isolation may have caused the error.
+        except ClusterError as error:
             raise PlaceUnusableError(error.message, hint=error.hint) from error
         request.progress(f"clients connect to {facts_of(spec)['entry']} (see --set {_ENTRY}...)")
         yield _ScratchPlace(copy, found, spec, sources, request)
@@ -71,7 +72,7 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
 
 
 class _ScratchPlace(AttachedPlace):
-    """Runs each failure on the copy, and replaces that when it is damaged or a fix is to be tried."""
+    """Runs each failure on the project's copy, and replaces the copy when it is damaged or a fix is to be tested."""
 
     title = "on a scratch copy of your Compose project"
     tries_fixes = True
@@ -93,7 +94,7 @@ class _ScratchPlace(AttachedPlace):
         self._top = f"{facts_of(spec)['files'][0]}/"
         self._fixes: dict[str, ProjectFix] = {}
         self._running: ClusterSpec | None = spec
-        """What the copy was started with, or None if a failure may have damaged it."""
+        """The spec that the copy was started with, or None if a failure may have damaged the copy."""
         self._primary = spec.primary().name
 
     def _fix(self, fixed: ClusterSpec) -> ProjectFix:
@@ -104,17 +105,17 @@ class _ScratchPlace(AttachedPlace):
     def _changes(self, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
         try:
             return self._fix(with_fix(self.subject.spec, settings)).changes()
-        except (ConfigError, UnavailableError):  # the report shows the settings themselves
+        except (ConfigError, UnavailableError):  # without a diff, the report shows the fix's settings
             return ()
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the list. Raises UnavailableError for a fix that no copy can be given."""
+        """Return the failures to run on containers. Raises UnavailableError if a fix in `spec` cannot be applied."""
         if obstacle := self._fix(spec).obstacle:
             raise UnavailableError(obstacle)
         return [_on_containers(failure) for failure in super().failures(spec)]
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
-        """Exclude what cannot be done to containers from outside."""
+        """Return the reason to skip a failure that cannot be injected into containers from outside, or None."""
         hosts = self._copy.programs
         for entry in failure.drill.timeline:
             stopped = hosts[self.subject.spec.dcs[0].name] if entry.fault == "dcs_kill" else []
@@ -138,12 +139,13 @@ class _ScratchPlace(AttachedPlace):
             self._running is not None and facts_of(self._running)["patch"] == facts_of(run.spec)["patch"]
         )
         primary = await self._copy.recovered_primary() if is_same else None
-        # Only Patroni's nodes are known to be interchangeable after a failover.
+        # Replace a damaged copy. Also replace it after a failover without Patroni, because only Patroni's nodes are
+        # known to be interchangeable.
         if primary is None or (manager != "patroni" and primary != self._primary):
             primary = await self._replace(run)
         self._primary, self._running = primary, None
         end = await super().run(run)
-        # Pgpool-II may have detached a node, which the servers do not show.
+        # Never reuse a copy with Pgpool-II: it may have detached a node, and the servers do not show that.
         if _did_no_damage(end) and not any("pgpool" in own for own in self._copy.programs.values()):
             self._running = run.spec
         return end
@@ -167,7 +169,7 @@ class _ScratchPlace(AttachedPlace):
         return self._primary
 
     def completed(self, assessment: Assessment) -> Assessment:
-        """Name each reviewed line by its place in the project."""
+        """Return the assessment with its review findings pointing to the project's files, not the containers'."""
         review = (in_project(item, Path(self._top), self._sources) for item in assessment.review)
         return replace(assessment, review=tuple(review))
 
@@ -182,7 +184,7 @@ def _on_containers(failure: FailureMode | ExcludedFailure) -> FailureMode | Excl
     if isinstance(failure, ExcludedFailure):
         return failure
     boots = any(entry.fault in ("host_power_off", "host_shutdown") for entry in failure.drill.timeline)
-    # A manager is often its container's first process, and then takes PostgreSQL with it.
+    # Shorten the title: the manager is often its container's main process, so PostgreSQL dies with it.
     title = failure.drill.title.replace(
         "dies on the primary while PostgreSQL keeps running", "dies on the primary"
     )

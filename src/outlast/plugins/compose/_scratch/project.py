@@ -29,19 +29,21 @@ from outlast.plugins.compose._scratch.project_commands import require_docker, re
 from outlast.plugins.compose._scratch.project_files import CopiedPaths, below, small_texts, write_overlay
 
 UP_TIMEOUT_S: Final = 600.0
-"""Compose waits for the health checks that ``depends_on`` names."""
+"""The timeout of ``docker compose up``, which waits for the health checks that ``depends_on`` names."""
 _DEFAULT_NAMES: Final = ("compose", "docker-compose")
 
 
 class ScratchProject:
-    """Use ``plan`` to make one, and always call ``remove`` after ``start``, even if that has failed.
+    """A temporary, isolated copy of the user's Compose project.
+
+    Create it with ``plan``. Always call ``remove`` after ``start``, even if ``start`` failed.
 
     Attributes:
         name: The name of the copy's Compose project, and of the lab through which ``outlast down`` removes it.
-        folder: That lab's private directory. It exists from the first ``start`` until ``remove``.
+        folder: The lab's private directory. It exists from the first ``start`` until ``remove``.
         files: The user's Compose files.
-        resolved: The user's own model, with its secrets, its published ports and its real paths.
-        differences: How the copy differs from it.
+        resolved: The user's resolved configuration, with its secrets, its published ports and its real paths.
+        differences: How the copy differs from the user's project.
     """
 
     def __init__(self, files: Sequence[Path], resolved: ComposeModel, *, allow_network: bool) -> None:
@@ -121,7 +123,7 @@ class ScratchProject:
             try:
                 await asyncio.shield(removal)
             finally:
-                await removal  # Ctrl-C must not cut it short
+                await removal  # finish the removal even after Ctrl-C
 
     def _isolated(
         self, resolved: ComposeModel, refusals: Sequence[str] = ()
@@ -140,7 +142,7 @@ class ScratchProject:
         return isolated, copy
 
     def _resolved_with(self, edits: Mapping[Path, bytes]) -> ComposeModel:
-        """Return the model that the edited files give, with the user's own paths."""
+        """Return the configuration that Compose resolves from the edited files, with the user's original paths."""
         root = self.folder / _scratch.FILES / "edited"
         root.parent.mkdir(exist_ok=True)
         write_overlay(root, self.files, edits)
@@ -154,7 +156,7 @@ class ScratchProject:
         used = sorted({key for service in model["services"].values() for key in service.get("networks", ())})
         if not used:
             return {}
-        # Compose creates a network only for a container.
+        # Use a throwaway container, because Compose creates only the networks that a container uses.
         user = {"image": await machine_image(), "command": ["true"], "networks": used}
         only_networks = {"name": self.name, "networks": model["networks"], "services": {"networks": user}}
         await self._compose(only_networks, ["create"], UP_TIMEOUT_S)

@@ -1,4 +1,4 @@
-"""Runs Docker Compose for a scratch project. The model holds secrets, so it travels only through pipes."""
+"""Runs Docker Compose for a project's copy. The configuration holds secrets, so it is passed only through pipes."""
 
 from __future__ import annotations
 
@@ -25,19 +25,24 @@ from outlast.timeout_scaling import scaled
 
 _QUOTED_LINES: Final = 12
 _WITH_LIFELINE: Final = '(cat "/dev/fd/$0"; kill -KILL 0) >/dev/null 2>&1 & exec "$@"'
-"""Kills a command's process group when a pipe closes. Otherwise Compose would outlive a killed Outlast, and create
-containers after ``outlast down`` has looked for them."""
+"""A shell wrapper that kills a command's process group when a pipe from Outlast closes.
+
+Otherwise Compose would outlive a killed Outlast, and create containers after ``outlast down`` has looked for them.
+"""
 _QUOTED_VARIABLES: Final = re.compile(r"""(?s)(failed to read [^\n]*?line \d+: [^"']*).*""")
-"""Compose quotes the rest of a malformed file of variables."""
+"""Matches Compose's error for a malformed env file.
+
+The part that quotes the file is removed, as it may hold secrets.
+"""
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
-"""Without BuildKit, Docker colours a build's errors despite ``--ansi=never``."""
+"""Matches colour codes. Without BuildKit, Docker colours a build's errors despite ``--ansi=never``."""
 _NOISE: Final = re.compile(
     r"\s*$|time=\S+ level=warning|\s*(Container|Network|Volume|Image) \S+ +(Creat|Start|Wait|Healthy|Buil)\w*\s*$"
 )
 
 
 def require_docker() -> None:
-    """Raise UnavailableError unless there is Compose, and a daemon whose containers this machine can dial."""
+    """Raise UnavailableError unless Compose is installed and this machine can connect to the daemon's containers."""
     program()
     require("docker")
     where = endpoint.current()
@@ -58,7 +63,7 @@ def require_docker() -> None:
 
 
 def resolve(files: Sequence[Path]) -> tuple[ComposeModel, list[str]]:
-    """Return the model that Compose makes of some files, and the variables that they use but nothing sets."""
+    """Return the output of ``docker compose config`` for `files`, and the variables that are used but not set."""
     argv = [*program(), *(f"--file={file}" for file in files), "config", "--format=json"]
     try:
         done = subprocess.run(
@@ -89,10 +94,9 @@ def resolve(files: Sequence[Path]) -> tuple[ComposeModel, list[str]]:
 async def run_compose(
     model: ComposeModel, directory: Path, arguments: Sequence[str], timeout_s: float
 ) -> None:
-    """Run a command on a model. Raises ConfigError with the end of its output if it fails.
+    """Run a Compose command on the configuration `model`. Raises ConfigError with the end of its output.
 
-    Args:
-        directory: The user's project directory, whose ``.env`` may hold the values of ``secrets``.
+    `directory` is the user's project directory, whose ``.env`` may hold the values of ``secrets``.
     """
     options = [
         f"--project-name={model['name']}",
@@ -134,7 +138,7 @@ def _last_lines(output: str) -> str:
 
 
 def _log_of_failed_container(output: str) -> str:
-    """Compose says only that a dependency failed. The reason is in that container's log."""
+    """Return the end of the log of a container that Compose reports as failed, or "". Compose omits the reason."""
     with contextlib.suppress(HostError):
         if failed := re.search(r"container (\S+) (?:is unhealthy|exited)", output):
             log = ask_now(failed[1], methodcaller("logs", failed[1], tail=_QUOTED_LINES))
@@ -143,7 +147,7 @@ def _log_of_failed_container(output: str) -> str:
 
 
 def _remove_failed_step(output: str) -> None:
-    """Without BuildKit, a failed build leaves the container of its last step, which has no label."""
+    """Remove the containers that a failed build leaves without BuildKit. They have no label to find them by later."""
     for container in re.findall(r"(?m)^ ---> Running in ([0-9a-f]{12})$", output):
         with contextlib.suppress(HostError):
             ask_now("a failed build", methodcaller("remove_container", container, force=True, v=True))

@@ -21,12 +21,12 @@ _TEXT_MAX_BYTES: Final = 256 << 10
 _TEXTS_MAX: Final = 5_000
 _MACHINE_TREES: Final = ("/proc", "/sys", "/dev", "/var/lib/docker", "/run/docker", "/run/containerd")
 _DATA_MARKS: Final = ("PG_VERSION", "member/wal", "version-2", "raft/raft.db", "archive.info", "backup.info")
-"""What identifies a directory of PostgreSQL, etcd, ZooKeeper, Consul or pgBackRest."""
+"""The paths that identify a data directory of PostgreSQL, etcd, ZooKeeper, Consul or pgBackRest."""
 _ARCHIVED_WAL: Final = re.compile(r"[0-9A-F]{24}\b.*|[0-9A-F]{8}\.history.*")
 
 
 def uncopyable_reason(path: Path) -> str:
-    """Return why a copy cannot stand in for a mounted path, or ""."""
+    """Return why a mounted path cannot be replaced by a copy, or "" if it can."""
     real = _real(path)
     if real.name in ("docker.sock", "podman.sock", "containerd.sock"):
         return "is Docker's socket, which gives control of this machine"
@@ -34,7 +34,7 @@ def uncopyable_reason(path: Path) -> str:
         return "is a part of this machine"
     try:
         mode = real.stat().st_mode
-    except FileNotFoundError:  # Docker creates a directory
+    except FileNotFoundError:  # Docker creates a directory for a missing path
         return ""
     except OSError as error:
         return f"cannot be copied: {error.strerror}"
@@ -42,7 +42,7 @@ def uncopyable_reason(path: Path) -> str:
 
 
 class CopiedPaths:
-    """Copies of some paths, each at its absolute path below ``root``, so that nested mounts stay nested.
+    """Copies files and directories to their absolute paths below ``root``, so that nested mounts stay nested.
 
     A cluster's data is left out: a copy of a running server's files is torn, and would not match the empty volumes.
 
@@ -82,7 +82,10 @@ class CopiedPaths:
         return found
 
     def write(self, edits: Mapping[Path, bytes]) -> dict[Path, tuple[int, int]]:
-        """Make the copy, with some files replaced. Return the owner and the group that each path should have."""
+        """Copy the files, with `edits` replacing their content.
+
+        Return the owner and group that each copy should have.
+        """
         found = self.scan()
         for path, status in found.items():
             target = below(self.root, path)
@@ -121,7 +124,7 @@ def _walk(top: Path, emptied: set[Path]) -> Iterator[tuple[Path, os.stat_result]
 
 
 def small_texts(tops: Iterable[Path], skipped: Collection[Path]) -> Iterator[tuple[str, str]]:
-    """Yield the paths and contents of the files below some paths that could be configuration or scripts."""
+    """Yield the path and text of each file below `tops` that could be configuration or a script."""
     for top in tops:
         for path, status in islice(_walk(_real(top), set()), _TEXTS_MAX):
             is_small = stat.S_ISREG(status.st_mode) and status.st_size <= _TEXT_MAX_BYTES
@@ -136,7 +139,7 @@ def small_texts(tops: Iterable[Path], skipped: Collection[Path]) -> Iterator[tup
 
 
 def write_overlay(root: Path, files: Iterable[Path], edits: Mapping[Path, bytes]) -> None:
-    """Make ``root`` look like this machine's root directory with some files replaced, through symbolic links.
+    """Build a tree of symlinks at `root` that mirrors this machine's files, except that `edits` replace some.
 
     Compose can then resolve ``files`` there, whichever other files they include.
     """
@@ -152,7 +155,7 @@ def write_overlay(root: Path, files: Iterable[Path], edits: Mapping[Path, bytes]
 
 
 def below(root: Path, path: Path) -> Path:
-    """Return the place of an absolute path in a tree that mirrors this machine's."""
+    """Return the location of an absolute path in the mirror tree at `root`."""
     return root.joinpath(*path.parts[1:])
 
 

@@ -1,4 +1,4 @@
-"""Moves the remarks on the containers' files to the files of the user's project."""
+"""Maps review findings from the files in the containers back to the files of the user's project."""
 
 from __future__ import annotations
 
@@ -19,14 +19,13 @@ _STAND_INS: Final = {
     VERSIONS_FILE: "images",
     LIVE_SETTINGS: "dynamic configuration",
 }
-"""What each file stands for that no container has."""
+"""For each file that Outlast generates for a container, the name by which reports refer to its content."""
 
 
 def in_project(item: ReviewItem, top: Path, sources: ProjectSources) -> ReviewItem:
-    """Return a remark with the line that it comes from, or else with its container and the path there.
+    """Return a finding located at its source line in the project, or else at its container and path.
 
-    Args:
-        top: The directory with the containers' files.
+    `top` is the directory that holds the copies of the containers' files.
     """
     file = _by_container(item.file, top)
     item = replace(item, file=file, summary=_by_container(item.summary, top))

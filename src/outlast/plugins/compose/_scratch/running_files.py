@@ -1,6 +1,7 @@
-"""Copies what the containers' processes read into a directory of hosts, from which the deployment model is built.
+"""Copies the configuration files of the containers' processes into a directory of hosts, which Outlast then reads.
 
-Each program gets a unit that stands for its command line, its variables and its container's restart policy.
+Each program gets a generated systemd unit that records its command line, its variables and its container's restart
+policy.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from outlast.plugins.compose._scratch.survey import SurveyedContainer
 UNITS: Final = "/etc/systemd/system"
 VARIABLES: Final = "/etc/environment.d"
 COMMAND_LINE: Final = 2
-"""The line of a unit that holds the process's arguments. The others are Outlast's own."""
+"""The number of the line in a generated unit that holds the process's arguments. Outlast makes up the others."""
 _IN_A_DIRECTORY: Final = ("*.y*ml", "*.cfg", "*.json", "*.hcl")
 _OF_A_SERVER: Final = ("postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "conf.d/*.conf")
 _DEFAULT_FILES: Final = {
@@ -44,13 +45,13 @@ _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure":
 
 
 async def write_hosts(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
-    """Write the directory afresh. It holds the real passwords."""
+    """Recreate the directory of hosts at `top` from the running containers. It holds the real passwords."""
     shutil.rmtree(top, ignore_errors=True)
     top.mkdir(mode=0o700)
     for container in members:
         programs = dict(container.programs)
         if "patroni" in programs:
-            programs.pop("postgres", None)  # Patroni derives its files
+            programs.pop("postgres", None)  # Patroni generates PostgreSQL's files
         files = {COLLECTED_PRESET: "".join(f"enable {program}.service\n" for program in programs)}
         for program, process in programs.items():
             files |= await _files_of(control, container, program, process)
@@ -76,7 +77,7 @@ def list_hosts(members: Sequence[SurveyedContainer], top: Path) -> None:
 
 
 async def write_live_settings(control: ProjectControl, primary: SurveyedContainer, top: Path) -> None:
-    """Add Patroni's dynamic configuration, unless it is just what the files bootstrap."""
+    """Save Patroni's dynamic configuration below `top`, unless it equals ``bootstrap.dcs`` in the files."""
     saved = f"{escape(primary.programs['postgres'].directory)}/patroni.dynamic.json"
     for text in (await control.read(primary.name, saved)).values():
         stated = Deployment(with_units(read_directory(str(top)))).patroni.dynamic.document
@@ -102,7 +103,7 @@ async def write_versions(control: ProjectControl, members: Sequence[SurveyedCont
 
 
 def _command_length(process: ContainerProcess, program: str) -> int:
-    """Return how many words precede the program's own arguments. An interpreter has options and a script."""
+    """Return how many words of a command line name the program, including any Python interpreter and its options."""
     if not PurePosixPath(process.argv[0]).name.startswith("python"):
         return 1
     return next((at for at, word in enumerate(process.argv) if at and program in word), 0) + 1
@@ -111,7 +112,7 @@ def _command_length(process: ContainerProcess, program: str) -> int:
 async def _files_of(
     control: ProjectControl, container: SurveyedContainer, program: str, process: ContainerProcess
 ) -> dict[str, str]:
-    """Return a program's files, those that they name, and its unit."""
+    """Return a program's configuration files, the files that they refer to, and its generated unit, by path."""
     variables = container.environment | await control.environment(container.name, process)
     arguments = process.argv[_command_length(process, program) :]
     stated = [word.rpartition("=")[2] for word in arguments] + [variables.get("ETCD_CONFIG_FILE", "")]
@@ -145,7 +146,7 @@ async def _files_of(
 
 
 def _configuration(files: dict[str, str]) -> dict[str, str]:
-    """Leave out the programs, pid files and logs that a command line may name."""
+    """Return `files` without the binaries, PID files and logs that a command line may also name."""
     return {
         path: text
         for path, text in files.items()

@@ -1,4 +1,4 @@
-"""Finds the containers of a scratch project that run its cluster, and those that are still to join it."""
+"""Finds which containers of a project's copy run the cluster, and which have yet to join it."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ _ONLY_WATCHES: Final = re.compile(r"exporter|admin|backup|monitor|client|psql|be
 
 @dataclass(frozen=True, slots=True)
 class SurveyedContainer:
-    """A container in any state.
+    """A snapshot of one container, which may be running or not.
 
     Attributes:
-        details: What ``docker inspect`` prints.
-        layers: Those of its image. Images that were built from one Dockerfile share them.
-        programs: The main process of each program of a cluster that it runs.
-        is_node: Whether its command is a cluster manager, or it has been seen to run one.
-        listen_address: The first one of its PostgreSQL, or "".
+        details: The output of ``docker inspect``.
+        layers: The layers of the container's image. Images that were built from one Dockerfile share them.
+        programs: The main process of each cluster program in the container, by program name.
+        is_node: Whether the container's command is a cluster manager, or the container has been seen to run one.
+        listen_address: The first address on which the container's PostgreSQL listens, or "".
     """
 
     details: Any = field(repr=False)
@@ -51,13 +51,13 @@ class SurveyedContainer:
 
     @property
     def host(self) -> str:
-        """Its name in drills and reports: the service's, with a number from the second replica on."""
+        """The container's name in drills and reports: the service name, numbered from the second replica on."""
         number = self.details["Config"]["Labels"].get("com.docker.compose.container-number", "1")
         return as_name(self.service if number == "1" else f"{self.service}-{number}")
 
     @property
     def networks(self) -> dict[str, Any]:
-        """Its endpoint in each network in which it has an address. The one in which PostgreSQL listens is first."""
+        """The container's endpoint in each network where it has an address. PostgreSQL's network comes first."""
         endpoints = sorted(
             self.details["NetworkSettings"]["Networks"].items(),
             key=lambda item: (item[1]["IPAddress"] != self.listen_address, item[0]),
@@ -70,7 +70,7 @@ class SurveyedContainer:
 
     @property
     def assigned_addresses(self) -> dict[str, str]:
-        """Its address in each network in which the project leaves that to Docker."""
+        """The container's addresses that Docker assigned dynamically, by network."""
         return {
             network: endpoint["IPAddress"]
             for network, endpoint in self.networks.items()
@@ -83,9 +83,9 @@ class SurveyedContainer:
 
     @property
     def state(self) -> str:
-        """Docker's word for its state, or ``done`` for a job that has succeeded.
+        """The container's status in Docker, or ``done`` for a job that has succeeded.
 
-        A node is never done: Patroni exits with 0 after a failed bootstrap.
+        A node is never ``done``, because Patroni exits with 0 after a failed bootstrap.
         """
         state = self.details["State"]
         has_succeeded = (state["Status"], state["ExitCode"]) == ("exited", 0)
@@ -100,17 +100,17 @@ class SurveyedContainer:
         return self.restarts >= _CRASHES_MIN
 
     def has_crashed_since(self, earlier: Sequence[SurveyedContainer]) -> bool:
-        """Return whether it keeps crashing, and has done so again since an earlier survey."""
+        """Return whether the container is in a crash loop, and has crashed again since the survey `earlier`."""
         is_newer = any(old.name == self.name and old.restarts < self.restarts for old in earlier)
         return self.keeps_crashing and (is_newer or self.state == "restarting")
 
     @property
     def has_ended(self) -> bool:
-        """Whether it is down, and Docker will not start it again."""
+        """Whether the container is down, and Docker will not start it again."""
         return self.state in ("exited", "done", "dead")
 
     def resembles(self, members: Sequence[SurveyedContainer]) -> bool:
-        """Return whether its image or its name suggests that it belongs to the cluster."""
+        """Return whether the container's image or name suggests that it belongs to the cluster."""
         label = f"{self.service} {self.details['Config']['Image'].rpartition('/')[2]}"
         if self.is_node:
             return True
@@ -119,7 +119,7 @@ class SurveyedContainer:
         return any(self.layers == member.layers for member in members) or bool(_NAMES_PROGRAM.search(label))
 
     def is_twin_of(self, members: Sequence[SurveyedContainer]) -> bool:
-        """Return whether it has the image and the command of a member, and so must become one."""
+        """Return whether the container has the same image and command as a member, and so is expected to join too."""
         return any(self._recipe == member._recipe for member in members)
 
     @property
@@ -130,7 +130,7 @@ class SurveyedContainer:
 async def survey(
     project: str, control: ProjectControl, earlier: Sequence[SurveyedContainer] = ()
 ) -> list[SurveyedContainer]:
-    """Return a project's containers, sorted by their names. earlier: the previous result."""
+    """Return a project's containers, sorted by host name. `earlier` is the result of the previous survey."""
     nodes = {container.details["Id"] for container in earlier if container.is_node}
     wanted = {"label": [f"{PROJECT}={project}", "com.docker.compose.oneoff=False"]}
     found = []
@@ -149,7 +149,7 @@ async def survey(
 
 
 async def _listen_address(control: ProjectControl, name: str, server: ContainerProcess) -> str:
-    """Return the sixth line of a server's postmaster.pid."""
+    """Return a server's first listen address, which is the sixth line of its postmaster.pid."""
     files = await control.read(name, f"{escape(server.directory)}/postmaster.pid")
     return "".join("".join(files.values()).splitlines()[5:6]).strip()
 

@@ -1,4 +1,4 @@
-"""Traces a change of the files in the containers back to the project's files, from which they were made."""
+"""Traces a change to a file in a container back to the project's file or template that the file came from."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _SHARED_LINES_MIN: Final = 3
 _SETTING: Final = re.compile(r"""\s*(\w+)\s*[:=]\s*["']?([\w.]+)["']?\s*(?:#.*)?""")
 
 LineEdits = dict[tuple[Path, int, int], list[str]]
-"""The new lines for a range of a file's lines."""
+"""Maps (file, start index, end index) to the lines that replace that range of the file's lines."""
 
 
 class ProjectSources:
@@ -33,10 +33,9 @@ class ProjectSources:
                     self.lines[path] = path.read_bytes().decode().splitlines(keepends=True)
 
     def trace(self, rendered: Path, changed: str, variables: Mapping[str, str]) -> LineEdits | None:
-        """Return the edits that should give a container's file a new text, or None if some line has no source.
+        """Return the edits to the project that should give the container's file `rendered` the text `changed`.
 
-        Args:
-            variables: Those of the container.
+        Return None if a changed line cannot be traced. `variables` are the container's environment variables.
         """
         old, new = rendered.read_text(errors="replace").splitlines(), changed.splitlines()
         source = self._source_of(rendered, old)
@@ -47,7 +46,8 @@ class ProjectSources:
             added = new[new_start:new_end]
             if kind == "equal":
                 continue
-            if end - start == len(added):  # changed values, each of which may have a source of its own
+            # Trace each replaced line separately, since their sources may differ.
+            if end - start == len(added):
                 parts = [(at, at + 1, [line]) for at, line in enumerate(added, start)]
             else:
                 parts = [(start, end, added)]
@@ -76,7 +76,7 @@ class ProjectSources:
         return {path: "".join(lines) for path, lines in files.items()}
 
     def _source_of(self, rendered: Path, lines: Sequence[str]) -> Path | None:
-        """Return the file, template or script that has most of a file's lines."""
+        """Return the project file that shares the most lines with a container's file, or None if too few match."""
         wanted = {line.strip() for line in lines} - {""}
 
         def likeness(path: Path) -> tuple[int, bool, int]:
@@ -87,7 +87,11 @@ class ProjectSources:
         return best if likeness(best)[0] >= min(_SHARED_LINES_MIN, len(wanted)) else None
 
     def _places(self, source: Path, old: Sequence[str], *, with_variables: bool) -> dict[int, int]:
-        """Return the index in a source of each line that it has literally, or optionally with a variable."""
+        """Map the line indexes of `old` to the indexes of the matching lines in `source`.
+
+        With `with_variables`, differing lines in corresponding positions match too, since the source may have a
+        variable there.
+        """
         rendered, stated = ([line.strip() for line in text] for text in (old, self.lines[source]))
         matcher, places = SequenceMatcher(None, rendered, stated, autojunk=False), dict[int, int]()
         for kind, start, end, source_start, source_end in matcher.get_opcodes():
@@ -98,7 +102,11 @@ class ProjectSources:
     def _in_source(
         self, source: Path, old: Sequence[str], replaced: range, added: Sequence[str]
     ) -> LineEdits:
-        """Replace lines that the source has literally, or insert after a line that may hold a variable there."""
+        """Return the edit of `source` that corresponds to replacing a range of lines in a container's file, or {}.
+
+        `old` has the lines of the container's file, and `added` replaces those in the range `replaced`. Replaced lines
+        must occur literally in `source`. An insertion may follow a line that has a variable in `source`.
+        """
         lines, places = self.lines[source], self._places(source, old, with_variables=not replaced)
         anchors = list(replaced) or [replaced.start - 1]
         if not all(at in places for at in anchors) or places[anchors[-1]] - places[anchors[0]] >= len(
@@ -116,9 +124,10 @@ class ProjectSources:
     def _in_variables(
         self, old: str, new: str, variables: Mapping[str, str], source: Path | None
     ) -> LineEdits:
-        """Change a variable that has a setting's value, in a Compose file or an env file.
+        """Return the edits that change a setting by changing a variable in a Compose file or an env file.
 
-        It must be named after the setting, or stand for its value in the source.
+        The variable must have the setting's old value. It must also be named after the setting, or be used for the
+        setting in `source`.
         """
         before, after, edits = _SETTING.fullmatch(old), _SETTING.fullmatch(new), LineEdits()
         if not before or not after or before[1] != after[1]:
@@ -144,7 +153,7 @@ def _indent(line: str) -> str:
 
 
 def _files_below(top: Path) -> Iterator[Path]:
-    """Yield the files that may be sources. Documentation often quotes them."""
+    """Yield the files that may be the source of a container's file. Documentation is skipped: it often quotes them."""
     for folder, folders, names in os.walk(top):
         folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")
         yield from (Path(folder, name) for name in sorted(names) if not name.endswith((".md", ".rst")))

@@ -33,7 +33,10 @@ _NOT_HERE: Final = (
     *("logging_collector", "log_directory", "log_filename", "log_file_mode"),
     *("include", "include_dir", "include_if_exists", "unix_socket_directories"),
 )
-"""Parameters that refer to a lab's directories, and are not exported. In a container, logs go to ``docker logs``."""
+"""The parameters that are not exported, because they refer to a lab's directories.
+
+In a container, logs go to ``docker logs``.
+"""
 
 Container: TypeAlias = dict[str, object]
 """A service of the Compose file."""
@@ -64,8 +67,8 @@ class ComposeExport:
     """How a system is exported as a Compose project.
 
     Attributes:
-        parts: Returns the system's parts, with a container for each node. Its second argument has the password
-            variables of additional roles.
+        parts: A function that returns the system's parts, with a container for each node. Its second argument maps
+            additional roles to their password variables.
         service: The kind of service that those parts include, if any.
     """
 

@@ -93,8 +93,8 @@ def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
         folders=f"{DATA} {DCS_DATA}",
         major=POSTGRES_MAJOR,
     )
-    # With a shared name, one project's build would replace another's image, and a stale image would still be
-    # used after its Dockerfile changed.
+    # Give the image a unique name. With a shared name, one project's build would replace another's image, and a stale
+    # image would still be used after its Dockerfile changed.
     identity = repr((str(folder.resolve()), spec.name, dockerfile))
     _set_image(containers, f"{IMAGE}-{hashlib.sha256(identity.encode()).hexdigest()[:12]}")
     volumes = [volume for container in containers.values() for volume in _named_volumes(container["volumes"])]
@@ -158,7 +158,7 @@ def kept_passwords(old: str, new: str) -> str:
     """Merge two ``.env`` texts: keep the existing passwords, and add the new ones that are missing."""
     names = {line.partition("=")[0] for line in old.splitlines()}
     added = [line for line in new.splitlines() if line.partition("=")[0] not in names]
-    if old and not old.endswith("\n"):  # as some editors save it
+    if old and not old.endswith("\n"):  # some editors omit the final newline
         old += "\n"
     return old + lines(added)
 

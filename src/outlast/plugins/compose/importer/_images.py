@@ -1,4 +1,4 @@
-"""What common images have: where they state PostgreSQL's version, and which directories exist."""
+"""Patterns for common images: the PostgreSQL version in tags and package names, and the directories that exist."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides whether a project's variables keep their passwords while it is read."""
+"""Controls whether the passwords in a project's variables are hidden while the project is read."""
 
 from __future__ import annotations
 

@@ -238,7 +238,7 @@ def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
 
 
 def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, draft: Draft) -> None:
-    """Warn about omitted containers that look like nodes, by their variables or by a name that differs in number."""
+    """Warn about omitted containers that look like nodes, by their variables or by a name like a node's."""
     stems = {re.sub(r"[\d_-]+", "", container.name) for container in cluster.nodes}
     warned = {warning.at for warning in draft.warnings}
     if draft.options.cluster:
@@ -326,7 +326,7 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
 
 
 def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
-    """Record the members that a server cannot reach, and the data volumes that are shared or lose writes."""
+    """Record the members that share no network with a server, and the shared, temporary or read-only data volumes."""
     for server, other in product(
         (member.container for member in members if member.purpose == SERVER), members
     ):

@@ -41,7 +41,7 @@ _PGPOOL: Final[Mapping[str, str]] = {
         "failover_on_backend_error",
     )
 }
-_HEALTH_CHECKS: Final = {  # Pgpool-II's default, and that of Bitnami's image
+_HEALTH_CHECKS: Final = {  # (Pgpool-II's default, the default of Bitnami's image)
     "health_check_period": ("0", "30"),
     "health_check_timeout": ("20", "10"),
     "health_check_max_retries": ("0", "5"),
@@ -71,7 +71,7 @@ def take_database(draft: Draft, container: Container) -> None:
 def take_image_version(draft: Draft, container: Container) -> None:
     """Take a server's PostgreSQL version from its variables, its Dockerfile or its image's tag."""
     found: list[tuple[re.Match[str] | None, At]] = []
-    if chosen := container.variable("PGVERSION"):  # Spilo holds several versions
+    if chosen := container.variable("PGVERSION"):  # Spilo's image has several versions, and this selects one
         found.append((re.match(VERSION_NUMBER, chosen), chosen.at))
     found.append((VERSION_IN_TAG.search(container.base_image), container.base_image.at))
     for run in container.stage.runs if container.stage else ():

@@ -7,7 +7,7 @@ to its file and line.
 Source: Compose specification, "Merge", "Include" and "extends".
 """
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH113
 from __future__ import annotations
 
@@ -143,7 +143,10 @@ class _Loader:
     def _extended(
         self, name: str, tree: Tree, folder: Path, variables: Mapping[str, str], chain: tuple[At, ...]
     ) -> Any:
-        """Return a service merged over the one that it extends. ``chain`` has the ``extends`` followed so far."""
+        """Return a service merged over the service that it extends.
+
+        `chain` has the ``extends`` keys followed so far.
+        """
         service = tree["services"][name]
         if not isinstance(service, dict) or not service.get("extends"):
             return service

@@ -1,6 +1,6 @@
 """Collects the evidence of what a Compose service runs: its image, command, variables, files and scripts."""
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH113, PTH119
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class ScriptMatch(NamedTuple):
 
 
 class Container:
-    """One service of a project. Files are read only when they are asked for."""
+    """One service of a Compose project. Its files are read lazily."""
 
     def __init__(self, name: Text, service: Tree, project: LoadedProject) -> None:
         self.name, self.at = str(name), name.at
@@ -90,7 +90,7 @@ class Container:
 
     @cached_property
     def repositories(self) -> list[str]:
-        """The names of its image and base image, without registry and tag, such as ``bitnami/pgpool``."""
+        """The names of the service's image and base image, without registry and tag, such as ``bitnami/pgpool``."""
         names = [
             re.sub(r"(:[^/]*)?(@.*)?$", "", image.lower()) for image in (self.image, self.base_image) if image
         ]
@@ -113,7 +113,7 @@ class Container:
 
     @cached_property
     def env(self) -> dict[str, Text]:
-        """The container's environment variables, with passwords hidden.
+        """The container's environment variables. Passwords are hidden, except within ``real_passwords``.
 
         ``environment`` overrides ``env_file``, which overrides the Dockerfile.
         """
@@ -131,12 +131,12 @@ class Container:
         return {key: Text(HIDDEN, value.at) if is_hidden(key) else value for key, value in found.items()}
 
     def variable(self, *names: str) -> Text | None:
-        """Return the first of some variables that is set and not empty."""
+        """Return the value of the first variable in `names` that is set and not empty, or None."""
         return next((self.env[name] for name in names if self.env.get(name)), None)
 
     @cached_property
     def hosts(self) -> set[str]:
-        """The names and addresses by which other containers reach it."""
+        """The names and addresses by which other containers reach this one."""
         hosts = [self.name, self.text("hostname"), self.text("container_name")]
         for network in map(as_mapping, as_mapping(self.service.get("networks")).values()):
             hosts += [network.get("ipv4_address"), *as_list(network.get("aliases"))]
@@ -178,7 +178,7 @@ class Container:
 
     @cached_property
     def volumes(self) -> set[str]:
-        """The named volumes and the directories that it mounts."""
+        """The named volumes and the directories that the container mounts."""
         mounts = as_mapping(self.service.get("volumes")).values()
         return {
             str(name)
@@ -226,7 +226,7 @@ class Container:
 
     @cached_property
     def command(self) -> list[Source]:
-        """Its entrypoint and command, with those of its Dockerfile where the Compose file has none."""
+        """The container's entrypoint and command, from the Compose file or else from the Dockerfile."""
         if self.stage is None or self.service.get("entrypoint") is not None:
             return self.own_command
         parts = (self.stage.entrypoint, *self.own_command, None if self.own_command else self.stage.command)
@@ -287,7 +287,7 @@ class Container:
         return replace(source, text=expand(source.text, self.env)) if source else None
 
     def option(self, name: str, *variables: str) -> Text | None:
-        """Return the value of a long option in its command or scripts, or else of the first variable that is set."""
+        """Return the value of ``--name`` in the startup scripts, or else of the first of `variables` that is set."""
         found = self.find(rf"""--{name}(?:=|[ \t]+)["']?([^\s"']+)""")
         return Text(found.match[1], found.at) if found else self.variable(*variables)
 
@@ -341,5 +341,5 @@ def _is_run(file: ContainerFile, scripts: list[Source]) -> bool:
 
 
 def _is_unreadable(file: ContainerFile) -> bool:
-    """Return whether a configuration file is too large or not text. Such an SQL file is a dump, so it is exempt."""
+    """Return whether a configuration file is too large or not text. SQL files are exempt, because they may be dumps."""
     return file.source is None and bool(CONFIGURATION.search(file.name)) and ".sql" not in file.name

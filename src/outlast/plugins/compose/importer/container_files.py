@@ -1,6 +1,6 @@
 """The configuration files and scripts that a container gets from mounts, configs and its Dockerfile."""
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH112, PTH113, PTH118, PTH119, PTH207
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ class ContainerFile:
 
     @property
     def name(self) -> str:
-        """Its name in the container."""
+        """The file's name in the container."""
         return os.path.basename(self.target)
 
     @cached_property
     def source(self) -> Source | None:
-        """Its content, or None if it is missing, too large or not text."""
+        """The file's content, or None if it is missing, too large or not text."""
         try:
             return embedded(self.origin) if self.is_inline else Source.read(str(self.origin))
         except ConfigError:

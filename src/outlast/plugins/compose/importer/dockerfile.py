@@ -3,7 +3,7 @@
 Source: Dockerfile reference.
 """
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH113, PTH118
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ _INSTRUCTION: Final = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class BuildStage:
-    """A build stage, with what it inherits from earlier ones.
+    """A Dockerfile build stage, including what it inherits from earlier stages.
 
     Attributes:
-        base: The image that it starts from.
-        entrypoint: Its ``ENTRYPOINT``, if it has one.
-        command: Its ``CMD``, if it has one.
-        env: Its variables.
-        copies: The source of each ``COPY``, as a path that may hold wildcards, with the target.
-        runs: Its ``RUN`` instructions.
-        workdir: Its working directory.
+        base: The image that the stage starts from.
+        entrypoint: The ``ENTRYPOINT`` instruction, if there is one.
+        command: The ``CMD`` instruction, if there is one.
+        env: The variables that ``ENV`` sets.
+        copies: The source and the target of each ``COPY``. A source path may hold wildcards.
+        runs: The ``RUN`` instructions.
+        workdir: The working directory.
     """
 
     base: Text

@@ -3,7 +3,7 @@
 Source: Compose specification, "Services".
 """
 
-# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH111, PTH118
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def long_form(tree: Tree, folder: Path, variables: Mapping[str, str]) -> Tree:
 
 
 def _entries(section: Any) -> list[tuple[Text, Any]]:
-    """Return the entries of a top-level section that have a value, without their tags."""
+    """Return the non-empty entries of a top-level section, without their ``!override`` tags."""
     entries = as_mapping(section.value if isinstance(section, Replaced) else section).items()
     plain = [(name, value.value if isinstance(value, Replaced) else value) for name, value in entries]
     return [(name, value) for name, value in plain if value is not None]
@@ -117,7 +117,7 @@ def _build(value: Any, folder: Path, variables: Mapping[str, str]) -> Tree:
 
 
 def _volume(entry: Any, folder: Path) -> tuple[str, Replaced]:
-    """Return a mount's target and its source: a path for a bind mount, or else a volume name, which may be ""."""
+    """Return a volume entry's target, and its source: ``path`` for a bind mount, or else a ``volume`` name."""
     if isinstance(entry, dict):
         target = entry["target"]
         source, is_bind = entry.get("source") or Text("", target.at), entry.get("type") == "bind"

@@ -73,7 +73,7 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
         text = " ".join(part.text.strip() for part in command)
         if start.search(text) and not re.search(r"\.sh\s+(haproxy|etcd)\b", text):
             return _server_or_job(container, text)
-        # A helper such as keepalived may start beside the program that the container is for.
+        # Check the other programs before keepalived, which may be only a helper of the container's main program.
         for kind, program in sorted(
             _PROGRAMS.items(), key=lambda entry: entry[0] == OTHER and "keepalived" in text
         ):

@@ -51,7 +51,7 @@ class ContainerCluster:
 
     @property
     def primary(self) -> Container:
-        """The container that starts as the primary: the first, unless a node has that role."""
+        """The container that starts as the primary: the first with that role, or else the first container."""
         primaries = (container for container, nodes in self.nodes.items() if nodes[0].role == "primary")
         return next(primaries, next(iter(self.nodes)))
 
@@ -61,7 +61,7 @@ class ContainerReader(Protocol):
 
     @property
     def starts(self) -> str:
-        """A regular expression for the commands that start one of its servers."""
+        """A regular expression for the commands that start a server of this system."""
         ...
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:

@@ -142,7 +142,8 @@ def server_parameters(container: Container, draft: Draft, jobs: Iterable[Contain
     for file in _configuration_files(container, options.get("config_file"), draft):
         found |= _assignments(file, container, draft)
     scripted = _from_scripts(container, draft, options)
-    if found.get(NAMES) and scripted.get(NAMES) == "":  # scripts clear it during the initial setup
+    # A script clears the setting only during the initial setup.
+    if found.get(NAMES) and scripted.get(NAMES) == "":
         del scripted[NAMES]
     found |= scripted
     for job in jobs:
@@ -211,7 +212,7 @@ def _configuration_files(container: Container, named: str | None, draft: Draft) 
 def _assignments(file: ContainerFile, container: Container, draft: Draft) -> dict[str, Text]:
     assert file.source is not None
     mounted = {part for other in container.files for part in other.target.split("/")[-2:]}
-    text = re.sub(  # the caller reads the included files that the container has
+    text = re.sub(  # Drop includes of files that the container has: the caller reads those itself.
         r"(?m)^[ \t]*include\w*[ =]+'(?:.*/)?([^/']+)/?'.*",
         lambda line: "" if line[1] in mounted else line[0],
         expand(file.source.text, container.env),

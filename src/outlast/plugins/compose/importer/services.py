@@ -62,7 +62,8 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
     if source is not None:
         try:
             IMPORTERS[kind].read(source, draft)
-        except ConfigError as error:  # often a template, which the container fills in when it starts
+        # The file is often a template that the container fills in when it starts, so only warn.
+        except ConfigError as error:
             draft.warn(
                 At(source.file, error.line, error.key or ""),
                 f"this file could only be read in part, so the lab's {kind} may be missing some of its settings: "

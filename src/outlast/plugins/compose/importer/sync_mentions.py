@@ -1,4 +1,4 @@
-"""Finds synchronous replication settings that a project may apply in ways that no reader follows, like a playbook."""
+"""Finds synchronous replication settings in places that the importers cannot evaluate, such as a playbook."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _LINE_MAX: Final = 300
 
 
 def warn_of_sync_mentions(containers: Sequence[Container], draft: Draft) -> None:
-    """Mark the sync mode as unknown if the cluster seems asynchronous but a container has an unread sync setting."""
+    """Mark the sync mode as unknown if the cluster seems asynchronous, but a sync setting was not imported."""
     if stated_sync(draft).get("sync", "off") not in ("off", False):
         return
     handled = {(note.at.file, note.at.line) for note in draft.notes}

@@ -17,10 +17,13 @@ from outlast.config.importers.base import At
 from outlast.plugins.compose.importer._passwords import is_hidden
 
 HIDDEN: Final = "hidden"
-"""Replaces the value of a password, so that none can reach a note."""
+"""The placeholder for a password's value, which keeps passwords out of the import notes."""
 
 TEXT_MAX: Final = 1 << 20
-"""The maximum length of an interpolated value. Variables that refer to each other can double it on every line."""
+"""The maximum length of an interpolated value.
+
+The limit is needed because variables that refer to each other can double the length on every line.
+"""
 
 _NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _OPERATOR: Final = re.compile(r":?[-?+]")
