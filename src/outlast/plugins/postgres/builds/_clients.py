@@ -26,14 +26,16 @@ def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
     """Return the directory of client programs to put first on a host's PATH, or None to leave PATH alone.
 
     Args:
-        cluster: A lab's cluster gets its servers' own programs. An attached one gets the best on this machine.
-        version: What an attached cluster's servers report, such as ``17.4``, if the caller has asked them.
+        cluster: The cluster. In a lab, the clients come from the same build as the servers. For an attached
+            cluster, they come from the best matching build on this machine.
+        version: The PostgreSQL version of an attached cluster's servers, such as ``17.4``, or None if unknown.
     """
     if not lookup.is_attached(cluster.lab.name):
         build = lab_build(cluster.lab)
         return build.bin_dir if build else None
     major = (version or "").partition(".")[0]
-    # Production may require TLS, so a build without it never hides the user's own programs.
+    # Prefer a build of the same major version only if it has TLS, which production may require. Otherwise, use
+    # psql and pgbench from PATH if both are there.
     if matching := [build for build in installed() if build.is_version(major) and build.has_tls]:
         return matching[0].bin_dir
     if shutil.which("psql") and shutil.which("pgbench"):
@@ -43,8 +45,12 @@ def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
 
 
 def server_build(spec: ClusterSpec) -> PostgresInstall | None:
-    """Return the PostgreSQL that this cluster runs in a lab, or None if it has none. Raises UnavailableError."""
-    from outlast.systems.registry import system  # Imported late: it is slower than psql itself.
+    """Return the PostgreSQL build that a cluster runs in a lab, or None if its system does not use PostgreSQL.
+
+    Raises UnavailableError if no suitable build is installed.
+    """
+    # Imported late, because this import takes longer than running psql.
+    from outlast.systems.registry import system
 
     choose = getattr(system(spec.system), "postgres", None)
     return choose(spec) if choose else None
@@ -59,7 +65,7 @@ def lab_build(lab: Lab) -> PostgresInstall | None:
             noted_choice, noted = json.loads((lab.folder / _NOTE).read_bytes())
             if noted_choice == choice:
                 return PostgresInstall(**noted | {"bin_dir": Path(noted["bin_dir"])}) if noted else None
-        from outlast.config import read_stored_cluster  # Imported late, as above.
+        from outlast.config import read_stored_cluster  # Imported late, to keep the cached case fast.
 
         build = server_build(read_stored_cluster(lab.folder / lookup.SPEC_NAME))
         with contextlib.suppress(OSError):

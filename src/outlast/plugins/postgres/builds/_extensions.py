@@ -49,17 +49,17 @@ def are_fetchable(names: Sequence[str], major: int) -> bool:
 
 
 def with_extensions(spec: ClusterSpec, names: Collection[str]) -> ClusterSpec:
-    """Return a cluster whose build must also have these extensions."""
+    """Return a cluster spec that also requires these extensions."""
     wanted = tuple(dict.fromkeys((*EXTENSIONS.of(spec), *names)))
     return spec if wanted == EXTENSIONS.of(spec) else EXTENSIONS.replace(spec, wanted)
 
 
 def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: Collection[str] = ()) -> None:
-    """Raise UnavailableError if the cluster's PostgreSQL lacks one of its extensions.
+    """Raise UnavailableError if the cluster's PostgreSQL lacks an extension that the spec requires.
 
     Args:
         spec: The cluster.
-        places: The file and line that creates each extension, for those that a data file creates.
+        places: Maps an extension to the file and line of its ``CREATE EXTENSION``, if a data file creates it.
         supplied: Extensions that the hosts get from the user's own files.
     """
     wanted = [name for name in EXTENSIONS.of(spec) if name not in supplied]
@@ -77,7 +77,7 @@ def described_lack(build: PostgresInstall, names: Sequence[str]) -> str:
 
 
 def extension_advice(name: str, spec: ClusterSpec) -> str:
-    """Return how to get a cluster like this one that has an extension: what to install, and what to set."""
+    """Return advice on how to add an extension to a cluster: what to install, and what to set."""
     try:
         wanting = with_extensions(spec, [name])
     except ValueError:
@@ -107,7 +107,7 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
 
 
 def can_fetch(spec: ClusterSpec, major: int) -> bool:
-    """Return whether a fetched build has all that the cluster needs."""
+    """Return whether a build from conda-forge would have every extension and library that the cluster needs."""
     needs_own = getattr(system(spec.system), "_needs_own_build", None)
     return (
         are_fetchable(EXTENSIONS.of(spec), major)

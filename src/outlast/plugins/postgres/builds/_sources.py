@@ -25,7 +25,7 @@ async def download(version: str, staging: Path, program: str = "PostgreSQL") -> 
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        start_new_session=True,  # Ctrl-C is for this process, which then ends the child
+        start_new_session=True,  # Only this process gets Ctrl-C. It then kills the child.
     )
     try:
         out, err = await asyncio.wait_for(process.communicate(), timeout_s)
@@ -48,7 +48,10 @@ async def download(version: str, staging: Path, program: str = "PostgreSQL") -> 
 
 @cache
 def distribution_major() -> int | None:
-    """Return the PostgreSQL version that apt installs by default; without package lists, the newest installed."""
+    """Return the major version of PostgreSQL that apt installs by default, or None if it is unknown.
+
+    If apt has no package lists, the fallback is the newest version in /usr/lib/postgresql.
+    """
     offered = re.findall(r"postgresql-(\d+)", printed_by("apt-cache", "depends", "postgresql"))
     servers = Path("/usr/lib/postgresql").glob("[0-9][0-9]/bin/postgres")
     return max(map(int, offered or [server.parts[-3] for server in servers]), default=None)

@@ -1,4 +1,4 @@
-"""Which PostgreSQL a cluster runs: the user's build, an image's, or this machine's."""
+"""Selects the PostgreSQL build that a cluster runs: the user's own, one in an image, or one on this machine."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ def postgres_origin(spec: ClusterSpec) -> Origin:
 
 
 def postgres_of(spec: ClusterSpec) -> PostgresInstall:
-    """Return a cluster's PostgreSQL by its version, origin and needs. Raises UnavailableError."""
+    """Return the PostgreSQL build that matches a cluster's version, origin, TLS setting, libraries and extensions.
+
+    Raises UnavailableError if no build matches.
+    """
     libraries = preloaded_libraries(spec)
     return find(
         spec.version,

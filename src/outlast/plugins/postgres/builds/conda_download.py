@@ -32,7 +32,7 @@ _CREDENTIALS: Final = re.compile(r"(?<=://)[^/\s]*@|(?<=/t/)[^/\s]+/")
 
 
 async def download(version: str, staging: Path, package: str = PACKAGE) -> str:
-    """Install the newest build of a version below staging, and return its exact version."""
+    """Install the newest build of a version under the ``staging`` directory, and return its exact version."""
     settings = conda_settings(os.environ)
     os.environ.update(settings.environment)
     config = rattler.Config.load_from_default_locations("pixi")
@@ -74,7 +74,7 @@ async def download(version: str, staging: Path, package: str = PACKAGE) -> str:
 
 
 def _check_offered(version: str, offered: set[str]) -> None:
-    """Raise UnavailableError, naming the nearest versions, unless the channel has a release of this one."""
+    """Raise UnavailableError, naming the nearest versions, unless ``offered`` has a release of ``version``."""
     releases = sorted(tuple(map(int, name.split("."))) for name in offered if re.fullmatch(r"\d+\.\d+", name))
     wanted = tuple(map(int, version.split(".")))
     if any(release[: len(wanted)] == wanted for release in releases):

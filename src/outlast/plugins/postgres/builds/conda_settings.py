@@ -81,7 +81,7 @@ def _read(file: Path) -> dict[str, object]:
     try:
         settings = YAML(typ="safe").load(file.read_text()) or {}
     except (OSError, ValueError, YAMLError):
-        settings = None  # the parser's message may quote a line that holds a password
+        settings = None  # Discard the parser's message, which may quote a line that holds a password.
     if not isinstance(settings, dict):
         raise ConfigError(
             "not a valid conda configuration file", file=str(file), hint="correct or remove the file"

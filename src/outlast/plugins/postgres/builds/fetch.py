@@ -26,7 +26,10 @@ from outlast.plugins.postgres.builds.install import (
 )
 
 _OLDEST_FETCHED: Final = 12
-"""The oldest major version that can be fetched. Presets need a newer one, but the user's own files can run on it."""
+"""The oldest major version that can be fetched.
+
+Presets need a newer version, but a lab made from the user's own configuration files can run on this one.
+"""
 _STAGING: Final = ".partial-"
 
 
@@ -43,7 +46,8 @@ async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstal
 
     Raises:
         ConfigError: The version is malformed or too old.
-        UnavailableError: The extra is missing, or the download failed. Nothing is left behind.
+        UnavailableError: The package's ``fetch`` extra is not installed, or the download failed. Nothing is left
+            behind.
     """
     if not re.fullmatch(r"[1-9][0-9]?(\.(0|[1-9][0-9]?))?", version):
         raise ConfigError(

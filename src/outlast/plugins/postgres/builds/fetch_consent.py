@@ -14,11 +14,15 @@ _YES: Final = ("1", "yes", "true", "on")
 _NO: Final = ("0", "no", "false", "off")
 
 CONFIRM: Final[ContextVar[Callable[[str], Awaitable[bool]] | None]] = ContextVar("confirm", default=None)
-"""Puts a yes-or-no question to the user. The command line sets it; the Python API never asks."""
+"""The callback that asks the user a yes-or-no question. The command line sets it; the Python API never asks."""
 
 
 async def may_fetch(question: str) -> bool:
-    """Return $OUTLAST_FETCH if it is set, else the user's answer, else False. Raises ConfigError for a bad value."""
+    """Return whether a download is allowed.
+
+    $OUTLAST_FETCH decides if it is set. Otherwise the user is asked ``question``, and the result is False if
+    there is no way to ask. Raises ConfigError if the variable has an invalid value.
+    """
     value = os.environ.get(VARIABLE, "")
     if value.lower() in (*_YES, *_NO):
         return value.lower() in _YES

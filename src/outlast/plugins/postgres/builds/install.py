@@ -35,7 +35,14 @@ NEEDED: Final = ("postgres", "initdb", "pg_ctl", "pg_basebackup", "pg_rewind", "
 
 @dataclass(frozen=True, slots=True)
 class PostgresInstall:
-    """An installed PostgreSQL. ``version`` is like ``18.4`` or ``19beta1``; ``image`` is None on this machine."""
+    """An installed PostgreSQL build.
+
+    Attributes:
+        version: The exact version, such as ``18.4`` or ``19beta1``.
+        bin_dir: The directory of the build's programs.
+        source: Where the build came from: ``wheel``, ``machine``, ``image``, ``FETCHED`` or ``BUILD``.
+        image: The container image that holds the build, or None if the build is on this machine.
+    """
 
     version: str
     bin_dir: Path
@@ -44,29 +51,29 @@ class PostgresInstall:
 
     @property
     def major(self) -> int:
-        """The major version: 18."""
+        """The major version, such as 18."""
         return int(re.split(r"\D", self.version)[0])
 
     @property
     def has_tls(self) -> bool:
-        """Whether it was built with OpenSSL."""
+        """Whether the build has OpenSSL support. A build in an image is assumed to have it."""
         return self.image is not None or _links_openssl(self.bin_dir / "postgres")
 
     def is_version(self, version: int | str | None) -> bool:
-        """Whether it is that major version or that exact version."""
+        """Return whether ``version`` is this build's major version or its exact version."""
         return str(version) in (self.version, str(self.major))
 
     def program(self, name: str) -> str:
-        """Return the path of one of its programs."""
+        """Return the path of one of the build's programs."""
         return str(self.bin_dir / name)
 
     def has_library(self, name: str) -> bool:
-        """Whether it has a loadable module, named without ``.so``."""
+        """Return whether the build has a loadable module. ``name`` does not include ``.so``."""
         lib = self.bin_dir.parent / "lib"
         return any(_is_file(folder / f"{name}.so", self.image) for folder in (lib / "postgresql", lib))
 
     def _lacking(self, extensions: Sequence[str]) -> list[str]:
-        """Return the given extensions that it lacks, or [] if its extension directory cannot be found."""
+        """Return those of ``extensions`` that the build lacks, or [] if its extension directory cannot be found."""
         if not extensions:
             return []
         prefix = self.bin_dir.parent
@@ -83,7 +90,7 @@ class PostgresInstall:
         return []
 
     def programs(self) -> list[Path]:
-        """Return all files of its bin_dir."""
+        """Return all files in ``bin_dir``."""
         if self.image:
             return [file for file in image_files(self.image) if file.parent == self.bin_dir]
         return list(self.bin_dir.iterdir())
@@ -105,7 +112,11 @@ def fetched_folder() -> Path:
 
 @cache
 def installed(origin: Origin = None) -> tuple[PostgresInstall, ...]:
-    """Return every complete PostgreSQL of an origin: releases first, newest first, the wheel's first. Cached."""
+    """Return every complete PostgreSQL installation at an origin. The result is cached.
+
+    Releases come before pre-releases, and newer versions before older ones. Among equal versions, the build
+    bundled in the wheel comes first.
+    """
     installs, image = [], origin if isinstance(origin, str) else None
     if image:
         places = [(file.parent, "image") for file in image_files(image) if file.name == "postgres"]
@@ -114,7 +125,7 @@ def installed(origin: Origin = None) -> tuple[PostgresInstall, ...]:
     for bin_dir, source in places:
         if not all(_is_file(bin_dir / program, image) for program in NEEDED):
             continue
-        if source == FETCHED:  # It was tested when it was fetched.
+        if source == FETCHED:  # No need to run this build, because it was tested when it was fetched.
             installs.append(PostgresInstall(bin_dir.parent.name, bin_dir, source))
         else:
             printed = self_description(str(bin_dir / "postgres"), "--version", image)
@@ -141,17 +152,18 @@ def find(
 ) -> PostgresInstall:
     """Return the PostgreSQL installation to use.
 
-    Without a version, the bundled installation is preferred. A fetched build is chosen only when no other fits,
-    so a download does not change what other clusters run.
+    Without a version, the bundled installation is preferred. A fetched build is chosen only when no other build
+    fits equally well, so a download does not change what other clusters run.
 
     Args:
         version: A major or an exact version, or None for any.
         origin: Where to look.
-        tls: Whether it must have been built with OpenSSL.
+        tls: Whether the build must have been built with OpenSSL.
         libraries: Among the builds of one major version, one that has these libraries is preferred.
         prefer: An exact version that is preferred among otherwise equal builds.
         _extensions: Builds that lack fewer of these are preferred, after ``libraries``.
-        _lacks: Counts what else a build lacks, which matters next.
+        _lacks: A function that counts a build's other missing features. Builds with a lower count are preferred,
+            after ``_extensions``.
 
     Raises:
         UnavailableError: No installation matches. The message lists the available ones.
@@ -206,7 +218,7 @@ def _not_found(version: int | str | None, origin: Origin, *, tls: bool) -> Unava
 def newest_psql(*, tls: bool = False) -> Path:
     """Return a psql for servers of any version, preferring the newest bundled one. Raises UnavailableError.
 
-    This normally finds it without running any program.
+    This normally finds psql without running any program.
 
     Args:
         tls: Prefer this machine's psql, because the bundled one does not support TLS.

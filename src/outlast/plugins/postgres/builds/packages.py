@@ -11,7 +11,7 @@ def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:
 
     Args:
         suffix: What follows the version in the package's name.
-        major: The PostgreSQL version; by default the one that this machine's distribution has.
+        major: The PostgreSQL version; the default is the version in this machine's distribution.
     """
     own = distribution_major()
     package = f"postgresql-{major or own or 'VERSION'}{suffix}"
