@@ -37,12 +37,15 @@ SETUP: Final = (
     "CREATE TABLE outlast_connections (id bigint PRIMARY KEY)",
 )
 _INSERT: Final = b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
-"""A backend that waits for a synchronous standby outlives its client. It keeps this lock, so that later attempts return
-at once instead of using up the server's connection slots."""
-_WITHOUT_TABLE: Final = b"SELECT txid_current()"
-"""The fallback if the user's program has dropped the table, which is not downtime.
+"""The statement that an attempt commits. It inserts a row only if it gets an advisory lock.
 
-It too succeeds only on a primary.
+A backend that waits for a synchronous standby outlives its client. That backend keeps the lock, so later attempts
+return at once instead of using up the server's connection slots.
+"""
+_WITHOUT_TABLE: Final = b"SELECT txid_current()"
+"""The fallback statement for when the user's program has dropped the probe's table, which is not downtime.
+
+Like the insert, this statement succeeds only on a primary.
 """
 _UNUSABLE_TABLE: Final = "42"
 """The class of SQLSTATEs for missing objects and privileges."""
@@ -55,7 +58,10 @@ LONGER_WAITS: Final = (16, 4, 1)
 This lets a slow login succeed eventually, while at most 8 attempts are open at a time.
 """
 DRAIN_NS: Final = 3 * NS_PER_S
-"""How long a failing probe continues after the workload ends, because the clients may have seen the recovery first."""
+"""How long a failing probe keeps trying after the workload ends.
+
+The workload's clients may have seen the recovery before the probe did.
+"""
 _NO_ANSWER: Final = "no response"
 
 
@@ -96,7 +102,10 @@ def probing_connections(config: WorkerConfig) -> Iterator[None]:
 
 
 def _connect_poll_without_gil() -> Callable[[Any], int]:
-    """Return PQconnectPoll. psycopg's compiled wrapper keeps the GIL, so each SCRAM login would stall the workload."""
+    """Return a function that calls PQconnectPoll without holding the GIL.
+
+    psycopg's compiled wrapper keeps the GIL, so each SCRAM login would stall the workload.
+    """
     try:
         poll = ctypes.CDLL(sys.modules[pq.PGconn.__module__].__file__).PQconnectPoll
     except (OSError, AttributeError, KeyError):  # The pure Python wrapper releases the GIL.
@@ -109,7 +118,7 @@ class _Probe:
         self._hosts = [
             host.conninfo for dsn in config.probe_dsns for host in endpoints(replace(config, dsn=dsn)).hosts
         ]
-        """The host that committed last comes first."""
+        """The connection string of each host. The host that committed most recently comes first."""
         self._record = record
         self._connect_poll = _connect_poll_without_gil()
         self._period_ns = int(config.probe_period_s * NS_PER_S)
@@ -138,7 +147,7 @@ class _Probe:
                 self._serve()
             for attempt in list(self._open):
                 self._fail(attempt)
-        except Exception as error:  # Without a record, the route would appear never to have failed.
+        except Exception as error:  # Record the crash, or else the route would appear never to have failed.
             self._record(ConnectionAttempt(now_ns(), now_ns(), "probe-failed", repr(error)))
             raise
 
@@ -238,9 +247,9 @@ class _Probe:
             error, sqlstate = split_sqlstate(error)
         session.pgconn.finish()
         attempt.sessions.remove(session)
-        if (
-            os.strerror(errno.ETIMEDOUT) in error
-        ):  # libpq has no error code for this. Both outcomes are downtime.
+        # libpq has no error code for a TCP timeout, so match the text. A mismatch is harmless, because "refused"
+        # and "unanswered" both count as downtime.
+        if os.strerror(errno.ETIMEDOUT) in error:
             outcome = "unanswered"
         attempt.failures[session.host] = outcome, " ".join(error.split())[:ERROR_CHARS_MAX], sqlstate
         if attempt.untried:

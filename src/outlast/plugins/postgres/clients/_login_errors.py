@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 from psycopg import pq
 
 _VERBOSE: Final = 2
-"""PQERRORS_VERBOSE."""
+"""The value of libpq's ``PQERRORS_VERBOSE``."""
 _SQLSTATE: Final = re.compile(r"(?<=:  )([0-9A-Z]{5}): ")
 _LOCATION: Final = re.compile(r"^LOCATION:  .*\n?", re.MULTILINE)
 
@@ -23,7 +23,7 @@ def report_sqlstates(pgconn: Any) -> None:
 
 
 def split_sqlstate(message: str) -> tuple[str, str]:
-    """Return a verbose message in its usual form, and the SQLSTATE of its last error or "".
+    """Split a verbose libpq message into its non-verbose form and the SQLSTATE of its last error, or "" if none.
 
     There are two errors if libpq tried both with and without TLS.
     """

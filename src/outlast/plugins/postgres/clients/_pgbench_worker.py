@@ -1,4 +1,4 @@
-"""Records pgbench's transactions from its progress lines, each at the time of the line that counts it."""
+"""Records pgbench's transactions from its progress lines. Each transaction gets the time of the line that counts it."""
 
 from __future__ import annotations
 
@@ -33,14 +33,16 @@ class PgbenchWorker(ProgramWorker):
         self._reported_s, self._counted, self._is_committing = 0.0, 0, False
         self._has_lost_client = False
         ended = super()._once()
-        self._restarts = self._has_worked  # A script that fails immediately would fail again.
+        # Restart only after a success: a script that never worked would fail again.
+        self._restarts = self._has_worked
         return ended
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:
         """Send SIGALRM first, which makes pgbench act as if its duration were over and print its total."""
         if self._has_lost_client and self._is_committing and process.poll() is None:
             self._has_lost_client = False
-            process.send_signal(signal.SIGALRM)  # Only a restart of pgbench reconnects that client.
+            # End pgbench, because only a restart reconnects an aborted client.
+            process.send_signal(signal.SIGALRM)
         if self._stopped and self._is_committing and process.poll() is None:
             if not self._alarm_ns:
                 self._alarm_ns = now_ns()

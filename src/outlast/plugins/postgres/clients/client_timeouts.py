@@ -21,7 +21,8 @@ def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:
             config = replace(config, query_timeout_s=seconds)
         elif name == "connect":
             config = replace(config, connect_timeout_s=seconds)
-            libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0  # Only programs use this.
+            # Only external programs use this option. Outlast's workers enforce their own deadline.
+            libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0
         elif name in KEEPALIVES:
             libpq[name] = int(seconds) or None
         else:

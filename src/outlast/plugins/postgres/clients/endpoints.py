@@ -29,7 +29,7 @@ class ServerEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class ServerEndpoints:
-    """The servers that a worker's clients may connect to. ``follows`` is whether they require the primary."""
+    """The servers that a worker's clients may connect to. ``follows`` is whether the clients require the primary."""
 
     hosts: tuple[ServerEndpoint, ...]
     follows: bool
@@ -61,7 +61,8 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
     servers = []
     for host in hosts:
         name = f"{host.get('host') or host.get('hostaddr') or 'local'}:{host.get('port', '5432')}"
-        if name in config.nodes and host.get("options"):  # An external server does not know its node name.
+        # A server that Outlast did not configure does not know its node name, so pass the name as an option.
+        if name in config.nodes and host.get("options"):
             host["options"] += f" -c outlast.node={config.nodes[name]}"
         servers.append(ServerEndpoint(name, make_conninfo("", **{**common, **host}).encode()))
     return ServerEndpoints(tuple(servers), given.get("target_session_attrs") in _FOLLOWING)

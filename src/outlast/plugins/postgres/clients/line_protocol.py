@@ -24,10 +24,10 @@ _EVENT: Final = re.compile(r"(invoke|ok|fail|info)\s+([0-9]{1,18})(?:\s+(.*))?")
 
 
 class LineRecorder:
-    """Records a program's attempts as its lines are read, using the recorder's first ``OPEN_MAX`` clients.
+    """Records a program's attempts as its lines are read, using the recorder's first ``OPEN_MAX`` client slots.
 
     Args:
-        function: The recorder's code for the function of these attempts.
+        function: The recorder's numeric code for the operation name under which the attempts are recorded.
     """
 
     def __init__(self, recorder: Recorder, function: int) -> None:
@@ -38,7 +38,7 @@ class LineRecorder:
         self._free = list(reversed(range(OPEN_MAX)))
 
     def record(self, line: str) -> bool:
-        """Record a line; return False if it neither begins an attempt nor ends an open one. O(1).
+        """Record a line; return False if it neither begins an attempt nor ends an attempt in flight. O(1).
 
         An attempt that is superseded, by a retry or by OPEN_MAX newer ones, ends with an unknown outcome.
         """

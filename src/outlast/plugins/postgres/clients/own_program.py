@@ -3,9 +3,9 @@
     python -m outlast.plugins.postgres.clients.own_program CONFIG.json…
 
 A program gets its connection settings from the environment: PGHOST, PGPORT, PGDATABASE, PGUSER, PGPASSFILE,
-PGTARGETSESSIONATTRS and PGCONNECT_TIMEOUT for libpq, and DATABASE_URL for other drivers. It reports operations
-in the ``line_protocol``, or in lines that its workload understands. It is stopped with SIGTERM, and its exit is
-also recorded as an operation.
+PGTARGETSESSIONATTRS and PGCONNECT_TIMEOUT for libpq, and DATABASE_URL for other drivers. It reports operations in
+the ``line_protocol``, or in a format that its workload parses. The program is stopped with SIGTERM. Its exit is
+also recorded as an operation, except in the driver kit.
 """
 
 from __future__ import annotations
@@ -43,7 +43,10 @@ AGAIN_S: Final = 0.2
 POLL_S: Final = 0.1
 LINE_MAX: Final = 65536
 CLIENTS: Final = OPEN_MAX + 2
-"""The number of process IDs that one program occupies in a history."""
+"""The number of logical client numbers ("processes" in a history) that one program occupies.
+
+There is one for each attempt in flight, one for other output lines, and one for the program's start and exit.
+"""
 _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
 }
@@ -78,7 +81,7 @@ def environment(config: WorkerConfig) -> dict[str, str]:
 class ProgramWorker:
     """Runs one program until it exits or is asked to stop."""
 
-    # The process IDs in the history for the program's output lines, and for its start and its exit.
+    # The history's logical client numbers for the program's output lines, and for its start and exit.
     _LINE_CLIENT: Final = OPEN_MAX
     _LIFE_CLIENT: Final = OPEN_MAX + 1
 
@@ -100,7 +103,7 @@ class ProgramWorker:
         self._env = {**os.environ, **environment(config)}
         self._restarts = workload.restarts
         self._label = ""
-        """The name of this process if it runs alongside the main one, or else ""."""
+        """The name of this program if it runs alongside the main program. It is empty for the main program."""
         self._sessions: list[int] = []
         """The session ID of each start of the program."""
         self._count = 0
@@ -157,7 +160,8 @@ class ProgramWorker:
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         self._sessions.append(process.pid)
-        if not self._in_kit:  # The driver kit's load begins only when every program has placed an order.
+        # The driver kit records no start, because its load begins only when every program has placed an order.
+        if not self._in_kit:
             self._note(self._LIFE_CLIENT, STARTED, Outcome.OK, "")
         assert process.stdout is not None
         os.set_blocking(process.stdout.fileno(), False)
@@ -180,11 +184,12 @@ class ProgramWorker:
                 if process.poll() is not None and not is_open:
                     break
                 if process.poll() is not None and asked_ns and now_ns() - asked_ns > 2e9:
-                    break  # One of its children is keeping the pipe open.
+                    break  # A child of the program is keeping the pipe open.
         with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(process.pid, signal.SIGKILL)  # Its children could write during the final read.
+            # Kill the program's children, which could otherwise write during the final read.
+            os.killpg(process.pid, signal.SIGKILL)
         process.stdout.close()
-        # Node, Java and psycopg print more lines after the error itself.
+        # Node, Java and psycopg print more lines after an error, so prefer the error line to the last line.
         last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
         return process.wait(), redacted_log(last, [self._env.get("OUTLAST_PASSWORD", "")])
 
@@ -215,7 +220,10 @@ class ProgramWorker:
         print(f"{label}: {line}\n" if label else f"{line}\n", end="", flush=True)
 
     def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:
-        """Record an operation that ends now. One that an output line reports begins when the previous one ended."""
+        """Record an operation that ends now.
+
+        An operation that comes from an output line is taken to have begun when the previous operation ended.
+        """
         now = now_ns()
         self._count += 1
         value = self._count if client == self._LINE_CLIENT else NONE
@@ -226,7 +234,11 @@ class ProgramWorker:
 
 
 def main(arguments: list[str]) -> int:
-    """Run the program of each config file until SIGTERM or SIGINT, or until one ends without having written."""
+    """Run the program of each config file, in parallel.
+
+    All programs are stopped on SIGTERM or SIGINT, when a worker raises an exception, or when a program exits
+    without an acknowledged attempt.
+    """
     workers = [ProgramWorker(WorkerConfig.read(Path(path))) for path in arguments]
 
     def stop(*_: object) -> None:
@@ -237,7 +249,7 @@ def main(arguments: list[str]) -> int:
         signal.signal(number, stop)
     with ThreadPoolExecutor(len(workers)) as threads:
         running = {threads.submit(worker.run): worker for worker in workers}
-        while running:  # polled, because a signal that another thread receives does not wake this one
+        while running:  # Poll, because a signal that another thread receives does not wake the main thread.
             for ended in wait(running, POLL_S).done:
                 if not running.pop(ended).has_written or ended.exception():
                     stop()

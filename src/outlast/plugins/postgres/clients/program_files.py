@@ -85,7 +85,7 @@ def _is_small(folder: Path) -> bool:
     for parent, _, names in os.walk(folder):
         for name in names:
             files += 1
-            size += os.lstat(os.path.join(parent, name)).st_size  # noqa: PTH118 - thousands of them
+            size += os.lstat(os.path.join(parent, name)).st_size  # noqa: PTH118 - Path is slower
             if files > FILES_MAX or size > BYTES_MAX:
                 return False
     return True

@@ -64,7 +64,8 @@ class Sockets:
         """Poll ``fd`` for ``events``, instead of any events that were registered before."""
         try:
             self._epoll.modify(fd, events)
-        except FileNotFoundError:  # It is new, or the kernel dropped it when libpq closed and reopened it.
+        except FileNotFoundError:
+            # The descriptor is new, or the kernel dropped it when libpq closed and reopened the socket.
             self._epoll.register(fd, events)
         self.clients[fd] = client
 
@@ -90,7 +91,9 @@ class SqlClient:
         committed_locally: Whether the server warned that the current operation's commit is only local.
         last_error: Why the client last lost its connection or failed to connect.
         refused: Whether the client is backing off after it failed to connect to every host.
-        down_ns: The time since which only the lost connection has kept the client from sending, or 0.
+        down_ns: When the client would have been ready to send if it had not lost its connection, or 0 if no such
+            wait is pending. An operation that had to wait for a connection has its latency measured from then at
+            the earliest.
     """
 
     __slots__ = (

@@ -34,7 +34,8 @@ EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
 UNPOSITIONED_POLL_S: Final = 1.0
 """The poll interval if WAL positions are not visible. It is longer because each attempt reads the tables."""
-# An attached cluster has other clients. Transactions that began after this connection are not the workload's.
+# Counts the commits that wait for a synchronous standby. Transactions that began after this connection are
+# excluded, because they belong to the other clients of an attached cluster, not to the workload.
 _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
@@ -57,8 +58,8 @@ class SqlFinalRead:
     that primary's LSN.
 
     Args:
-        recovered: False if the wait for the cluster to recover has already timed out. Pending commits and the
-            nodes then get only a short time, which is not extended on a busy machine.
+        recovered: False if the wait for the cluster to recover has already timed out. The waits for pending
+            commits and for nodes to catch up then use a short timeout, which is not scaled up on a busy machine.
         excused: The nodes with a fault that is never healed. They are compared if they keep up, and are never
             reported as missing.
     """
@@ -105,7 +106,8 @@ class SqlFinalRead:
                 self._patience_s,
                 "pending commits to be confirmed by a synchronous standby",
             )
-            # An asynchronous commit is visible before its WAL is sent. A user's program may SET that mode.
+            # An asynchronous commit is visible before its WAL is sent, so force a flush if there may be such
+            # commits. A user's program may turn synchronous_commit off by itself.
             may_lag = (self._compares_all or cluster.spec.clocks) and not isinstance(cluster, ConfinesLoad)
             if may_lag or commits_async(cluster.spec):
                 await connection.execute(FLUSHED_WRITE)
@@ -161,7 +163,9 @@ class SqlFinalRead:
 
     async def _connect(self, node: str) -> Connection:
         cluster = self._cluster
-        if node in self._excused:  # it may be frozen, and the timeout below also bounds the login
+        # The node may be frozen, so try a login with a short timeout first. The long read timeout below would
+        # also apply to the login.
+        if node in self._excused:
             await (await cluster.connect(node, timeout_s=scaled(EXCUSED_S))).close()
         return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))
 

@@ -33,14 +33,17 @@ SETUP_TIMEOUT_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
 """How late a paced workload may send an operation.
 
-It sends its operations in bursts, so some wait for earlier ones. Like the application that it simulates, it
-falls behind when a commit is slow, and then catches up.
+A paced workload sends its operations in bursts, so some wait for earlier ones. Like the application that it
+simulates, the workload falls behind when a commit is slow, and then catches up.
 """
 
 
 @runtime_checkable
 class _NamesServers(Protocol):
-    """Has servers that Outlast did not configure, and gives clients their names and ports. See ``ConfinesLoad``."""
+    """A cluster whose servers Outlast did not configure, and which supplies the connection details for its clients.
+
+    See ``ConfinesLoad``.
+    """
 
     def confine(self, config: WorkerConfig) -> WorkerConfig: ...
 
@@ -130,7 +133,8 @@ async def sql_configs(
         pinned = [_pinned(cluster, base, node, "on") for node in nodes]
         return [with_timeouts(config, spec.timeouts) for config in pinned]
     configs = [base] if spec.clients.follow else []
-    if readers := base.params.get("readers"):  # They start at different hosts, to cover every node.
+    # The readers start at different hosts, so that they cover every node.
+    if readers := base.params.get("readers"):
         name, dsn = f"{spec.name}-readers", route(cluster, context.route, Role.STANDBY).dsn
         configs.append(replace(base, name=name, dsn=dsn, clients=readers, reads_only=True))
     if isinstance(cluster, ConfinesLoad):
@@ -142,11 +146,14 @@ async def sql_configs(
 
 
 def pinned_rate_per_s(workload: object, cluster: Cluster, spec: WorkloadSpec) -> float | None:
-    """Return the rate of each client that is pinned to a node: 0 if there are none, None for a closed loop."""
+    """Return the rate of each client that is pinned to a node.
+
+    The result is 0 if there are no pinned clients, and None if they send as fast as they can (a closed loop).
+    """
     share = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
     if spec.clients.pinned:
         return share
-    # A paced workload divides its rows among a fixed number of clients.
+    # A paced workload gets no extra pinned clients, because it divides its rows among a fixed number of clients.
     if spec.clients.states_pinned or not _pins_sessions(cluster) or isinstance(workload, Paced):
         return 0
     return min(share or SESSION_RATE_PER_S, SESSION_RATE_PER_S)
@@ -159,7 +166,7 @@ def _pins_sessions(cluster: Cluster) -> bool:
 def _sessions(
     workload: SendsSql, cluster: Cluster, spec: WorkloadSpec, base: WorkerConfig
 ) -> Iterator[WorkerConfig]:
-    """Yield a worker with one client for each node, if the drill or the cluster asks for that."""
+    """Yield a one-client worker configuration for each node, if the drill or the cluster asks for pinned clients."""
     rate = pinned_rate_per_s(workload, cluster, spec)
     if rate == 0:
         return

@@ -45,7 +45,10 @@ TICK_NS: Final = 10_000_000
 """The minimum interval between checks of the deadlines, and so the resolution of timeouts and pauses."""
 
 SLEEP_MAX_NS: Final = 50_000_000
-"""The longest sleep, and so the longest delay of ``stop``: Python resumes a sleep that a signal interrupts."""
+"""The longest time that the loop sleeps.
+
+This bounds how long ``stop`` takes to be noticed, because Python resumes a sleep that a signal interrupts.
+"""
 
 _TIMELINE_DIGITS: Final = 8
 _BINARY: Final = 1
@@ -68,7 +71,7 @@ class SqlWorker:
     """Runs the clients of one worker configuration. Raises ConfigError or HistoryError if it cannot start."""
 
     needs_gc = False
-    """The loop creates no reference cycles, and a collection would show up as latency."""
+    """The garbage collector stays off: the loop creates no reference cycles, and a collection would add latency."""
 
     def __init__(self, config: WorkerConfig) -> None:
         if config.workload not in WORKLOADS:
@@ -106,7 +109,7 @@ class SqlWorker:
         self._stop_ns = config.stop_ns or NEVER
         self._tick_ns = 0  # the deadlines are not checked again before this
         self._due_count = 0
-        self._is_behind = False  # an op is due, and no client was free for it
+        self._is_behind = False  # Whether an operation is due and no client was free to send it.
 
     def _calls(self, workload: Workload, index: int) -> Iterator[Invocation]:
         process = self._config.first_process + index
@@ -175,7 +178,8 @@ class SqlWorker:
     def _wait(self, wake_ns: int) -> None:
         """Sleep until a socket is ready or wake_ns has come, and serve the sockets.
 
-        A closed loop without pauses needs nothing else between two ticks, so it keeps serving until the next one.
+        A closed loop without pauses has no other work between ticks, so this method then keeps serving the
+        sockets until the next tick.
         """
         poll, clients = self._sockets.poll, self._sockets.clients
         now = now_ns()
@@ -199,7 +203,8 @@ class SqlWorker:
 
     def _check_deadlines(self, now: int) -> None:
         self._tick_ns = now + TICK_NS
-        # No op that is sent from now on can time out earlier, so sending one need not set the alarm.
+        # No operation that is sent from now on can time out before this alarm, so ``_send`` need not set an
+        # alarm.
         self._sockets.alarm_ns = now + self._timeout_ns
         for client in self._clients:
             if now < client.deadline_ns:
@@ -274,7 +279,7 @@ class SqlWorker:
             self._on_idle(client)
 
     def _adapted(self, statement: str) -> bytes:
-        """Return a statement without the refused functions, and with the schema before each table."""
+        """Return a statement with schema-qualified table names, and without the functions that the server forbids."""
         for table in self._tables:
             statement = re.sub(rf"\b{table}\b", f"{self._config.schema}.{table}", statement)
         return without(statement, self._config.refused).encode()
@@ -367,7 +372,11 @@ class SqlWorker:
         return due_ns
 
     def _send_waiting(self, client: SqlClient, due_ns: int) -> None:
-        """Send an operation. Its latency includes any wait for a connection since ``due_ns``, but not our delays."""
+        """Send an operation.
+
+        Its recorded latency includes any wait for a connection since ``due_ns``, but not the worker's own
+        scheduling delays.
+        """
         now = now_ns()
         at_ns, client.down_ns = min(now, max(due_ns, client.down_ns or now)), 0
         self._send(client, at_ns)

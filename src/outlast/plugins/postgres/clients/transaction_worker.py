@@ -38,7 +38,11 @@ _OK: Final = (int(pq.ExecStatus.COMMAND_OK), int(pq.ExecStatus.TUPLES_OK))
 
 
 class _Open:
-    """A transaction in progress. ``place`` is the index of the last step sent, and is past the end for COMMIT."""
+    """A transaction in progress.
+
+    ``place`` is the index of the last step that was sent. It is -1 for BEGIN, and one past the last step for
+    COMMIT.
+    """
 
     __slots__ = ("answers", "identity", "lsn", "place", "refusal", "txn")
 
@@ -104,7 +108,7 @@ class TransactionWorker(SqlWorker):
     def _on_answered(self, client: SqlClient, at_ns: int) -> None:
         result, client.rows, client.error = client.error or client.rows, None, None
         running = self._open[client.index]
-        if result is None or running.refusal is not None:  # the end of ROLLBACK
+        if result is None or running.refusal is not None:  # This is the reply to ROLLBACK, or an empty reply.
             self._end(client, at_ns, Outcome.FAIL, running.refusal or "the server returned an empty response")
         elif result.status not in _OK:
             client.error = result
