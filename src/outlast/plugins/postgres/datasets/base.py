@@ -25,12 +25,12 @@ class Dataset(Protocol):
 
     @property
     def name(self) -> str:
-        """Its name in a cluster's spec."""
+        """The dataset's name in a cluster spec."""
         ...
 
     @property
     def tables(self) -> tuple[str, ...]:
-        """Its tables, ordered so that each comes after the tables that it references."""
+        """The dataset's tables, ordered so that each comes after the tables that it references."""
         ...
 
     @property
@@ -40,7 +40,10 @@ class Dataset(Protocol):
 
     @property
     def constraints(self) -> tuple[str, ...]:
-        """The statements that add foreign keys and indexes. They run after the load, which is much faster."""
+        """The statements that add foreign keys and indexes.
+
+        They run after the rows are loaded, which is much faster.
+        """
         ...
 
     def sample(self) -> Iterator[RowBatch]:
@@ -48,7 +51,7 @@ class Dataset(Protocol):
         ...
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
-        """Yield a total of ``rows`` additional rows, in the order of ``tables``. The seed determines them.
+        """Yield a total of ``rows`` additional rows, in the order of ``tables``. The same seed gives the same rows.
 
         Raises ConfigError if the dataset cannot generate rows.
         """

@@ -9,7 +9,7 @@ from outlast.plugins.postgres.datasets.base import RowBatch
 
 
 class HaTestDataset:
-    """One empty table."""
+    """The ``ha-test`` dataset, which is one empty table."""
 
     name = "ha-test"
     tables: tuple[str, ...] = ("ha_test_transactions",)

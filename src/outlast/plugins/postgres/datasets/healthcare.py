@@ -132,7 +132,7 @@ _LAB_RESULTS: Final = (
 
 
 class HealthcareDataset:
-    """Eight tables of a clinic; seven have sample rows."""
+    """The ``healthcare`` dataset: eight tables of a clinic, of which seven have sample rows."""
 
     name = "healthcare"
     tables: tuple[str, ...] = tuple(COLUMNS)

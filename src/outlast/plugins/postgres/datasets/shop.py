@@ -21,7 +21,7 @@ _ORDERS: Final = (
 
 
 class ShopDataset:
-    """Three users with an order each."""
+    """The ``shop`` dataset: three users with one order each."""
 
     name = "shop"
     tables: tuple[str, ...] = ("users", "orders")
