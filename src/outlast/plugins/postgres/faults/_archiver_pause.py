@@ -23,7 +23,10 @@ _ARCHIVER: Final = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'archi
 
 
 class ArchiverPause(OnServers, ProcessSignal):
-    """Suspends the archiver, whatever its command. The server keeps its WAL, and cannot finish a clean shutdown."""
+    """Suspends the archiver process, whatever its archive_command is.
+
+    The server then retains its WAL, and cannot finish a clean shutdown.
+    """
 
     params = ()
     scope = Scope.PRIMARY
@@ -32,7 +35,10 @@ class ArchiverPause(OnServers, ProcessSignal):
         super().__init__("archiver_pause", "suspend the WAL archiver, as if the archive hung", signal.SIGSTOP)
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require an archiver. Whether the user's own files start one shows only on the running server."""
+        """Require WAL archiving. In a lab made from the user's own files, the check is deferred to ``prepare``.
+
+        Only the running server shows whether those files start an archiver.
+        """
         if reason := super().unavailable_reason(cluster) or ProcessSignal.unavailable_reason(self, cluster):
             return reason
         if isinstance(cluster, HasSealedHosts) or archives(cluster.spec, server_parameters(cluster.spec)):

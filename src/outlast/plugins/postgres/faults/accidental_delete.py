@@ -1,8 +1,8 @@
 """Fault: an operator error that deletes all rows of a table, truncates it or drops it.
 
-Replication does not help, because every standby applies the change immediately. Only a backup and the WAL
-archive can recover the rows. The injection records the server's time just before the mistake, as the target for
-a restore. It also records Outlast's own clock before and after reading that time.
+Replication does not help, because every standby applies the change immediately. Only a backup and the WAL archive
+can recover the rows. The injection records the server's time just before the mistake, as the target for a
+restore. The injection also records Outlast's own clock before and after it reads the server's time.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _INSTANT: Final = "SELECT clock_timestamp(), pg_snapshot_xmin(pg_current_snapsho
 
 
 class Mistake(SqlFault):
-    """Deletes a table's rows. It has taken effect when none of the earlier rows remains."""
+    """Deletes a table's rows. The fault has taken effect when none of the earlier rows remains."""
 
     name = NAME
     about = "delete all rows of a table, simulating an operator error"

@@ -72,7 +72,7 @@ class MakeBackup(Fault):
 
 
 class ArchiveSilent(SqlFault):
-    """Sets archive_command to one that discards WAL. It has taken effect when the server reports that command."""
+    """Sets an archive_command that discards WAL. The fault has taken effect when the server reports that command."""
 
     name = "archive_silent"
     probe_s = 1.0
@@ -101,7 +101,7 @@ class ArchiveSilent(SqlFault):
         return Effect(True, f"archive_command on {', '.join(injection.targets)} is {SILENT}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Also detect that a former primary lost the setting because it was rewound or cloned."""
+        """Detect that the fault has ended, including when a former primary lost the setting in a rewind or a clone."""
         (target,) = injection.targets
         end = await super().ended(cluster, injection)
         if end is not None and (await one_row(cluster, target, IS_STANDBY))[0]:
@@ -116,7 +116,10 @@ class ArchiveSilent(SqlFault):
 
 
 class ArchiveLost(SqlFault):
-    """Deletes an archived segment. It has taken effect when the segment is complete but not in the repository."""
+    """Deletes an archived WAL segment.
+
+    The fault has taken effect when the server has finished the segment and the repository does not contain it.
+    """
 
     name = "archive_lost"
     about = "delete a WAL segment from the archive"

@@ -18,7 +18,8 @@ _CLIENTS: Final = """
 SELECT a.pid FROM pg_stat_activity a JOIN pg_roles r ON r.rolname = a.usename
 WHERE a.backend_type = 'client backend' AND NOT r.rolsuper ORDER BY a.pid
 """
-# On an attached cluster other databases are left alone, and the load may have logged in as a superuser.
+# On an attached cluster, only the current database's sessions are terminated. The workload may have logged in as
+# a superuser there, so its sessions are also matched by application_name.
 _ATTACHED_CLIENTS: Final = """
 SELECT a.pid FROM pg_stat_activity a JOIN pg_roles r ON r.rolname = a.usename
 WHERE a.backend_type = 'client backend' AND a.datname = current_database() AND a.application_name <> 'outlast'
@@ -27,7 +28,7 @@ AND (NOT r.rolsuper OR a.application_name = %s) ORDER BY a.pid
 
 
 class BackendTerminate(SqlFault):
-    """Terminates a server's client backends. It has taken effect when none of them is running any more."""
+    """Terminates a server's client backends. The fault has taken effect when all of those backends have exited."""
 
     name = "backend_terminate"
     about = "terminate all client backends on a server"

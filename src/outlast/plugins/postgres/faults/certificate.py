@@ -138,9 +138,8 @@ class CaRotated(CertificateFault):
             write_atomic(lab.folder / TRUSTED, bundle.decode())
             for host in list(lab.hosts.values()):
                 await host.put(TRUSTED, bundle)
-                if (
-                    host.is_on
-                ):  # Only PgBouncer needs a reload. libpq and Pgpool-II read it for each connection.
+                # Only PgBouncer needs a reload. libpq and Pgpool-II read the CA file for each connection.
+                if host.is_on:
                     await host.signal(signal.SIGHUP, name=pgbouncer.PROCESS)
         return new
 

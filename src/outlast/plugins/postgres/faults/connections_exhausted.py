@@ -43,9 +43,11 @@ class ConnectionsExhausted(OnServers, AgentFault):
         ]
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Start the agents. An external server may use any port, and may ask for a password on only one address.
+        """Start the agent that holds the connections on each target.
 
-        Its pg_hba may also admit no role but the application's.
+        A server that Outlast did not configure may use any port, may ask for a password on only one of its
+        addresses, and may admit only the application's role. The agent therefore gets that server's port, both
+        addresses, and the application's role and database.
         """
         for target in injection.targets:
             params = dict(injection.params)
@@ -58,7 +60,7 @@ class ConnectionsExhausted(OnServers, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Read ``max_connections`` from the targets, and name the agent."""
+        """Read ``max_connections`` from the targets, and choose a name for the agent process."""
         slots = 0
         for target in targets:
             (most,) = await one_row(cluster, target, "SELECT current_setting('max_connections')::int")

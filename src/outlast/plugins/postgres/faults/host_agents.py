@@ -16,7 +16,7 @@ from outlast.faults.process.host_agents import exit_cleanly, send_signal
 
 
 def guard_replay() -> int:
-    """Resume a stopped startup process, whose pid is the only argument, as soon as the server needs it.
+    """Resume a stopped startup process, whose pid is the only argument, when a promotion or a shutdown is requested.
 
     A real replay pause does not block a promotion or a shutdown, so stopping the process must not either. The
     postmaster requests both with a signal, which stays pending while the process is stopped.

@@ -41,7 +41,8 @@ class LongTransaction(SqlFault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         for target in injection.targets:
-            if isinstance(cluster, HasSealedHosts):  # Only the cluster knows how to log in.
+            # The user's own files configure this server, so only the cluster object knows how to log in.
+            if isinstance(cluster, HasSealedHosts):
                 session = str(injection.details["application"])
                 await leave_running(cluster, target, session, self.hold, cluster.spec.database)
                 continue

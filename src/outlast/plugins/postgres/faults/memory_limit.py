@@ -23,11 +23,11 @@ from outlast.systems.base import Cluster
 MIB: Final = 1024 * 1024
 _ASK: Final = "SELECT length(repeat('x', %s))"
 REPEAT_BYTES_MAX: Final = 900 * MIB
-"""PostgreSQL's own limit for one value is 1 GB."""
+"""The size of the largest test allocation. It stays below PostgreSQL's limit of 1 GB for one value."""
 
 
 class MemoryLimit(OnServers, AgentFault):
-    """Limits memory. It has taken effect when a query that needs more than the headroom runs out of memory."""
+    """Limits memory. The fault has taken effect when a query that needs more than the headroom runs out of memory."""
 
     name = "memory_limit"
     about = "limit the memory of a host's processes, so that allocations fail"
@@ -45,11 +45,11 @@ class MemoryLimit(OnServers, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Name the agent."""
+        """Choose a name for the agent process."""
         return Injection(self.name, targets, params, {"agent": f"fault:mem{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Check that a new backend cannot allocate four times the headroom, or at most ``REPEAT_BYTES_MAX``."""
+        """Check that a new backend cannot allocate four times the headroom, capped at ``REPEAT_BYTES_MAX``."""
         asked = min(int(number(injection.params, "headroom_bytes")) * 4, REPEAT_BYTES_MAX)
         for target in injection.targets:
             try:

@@ -28,14 +28,17 @@ MIB: Final = 1024 * 1024
 LEAST_BYTES: Final = 32 * MIB
 MOST_BYTES: Final = 768 * MIB
 ASKED_BYTES_MAX: Final = 1000 * MIB
-"""PostgreSQL's own limit for one value is 1 GB."""
+"""The size of the largest allocation that the fault asks for. It stays below PostgreSQL's 1 GB limit for a value."""
 
 GROW_TIMEOUT_S: Final = 15.0
 _GROW: Final = "SELECT length(repeat('x', %s))"
 
 
 class OomKill(Fault):
-    """Gets a backend killed. It has taken effect when the cgroup reports an OOM kill and a server process is gone."""
+    """Makes the OOM killer kill a backend.
+
+    The fault has taken effect when the cgroup reports an OOM kill and a server process is gone.
+    """
 
     name = "oom_kill"
     about = "make the kernel's OOM killer kill a backend, which forces crash recovery"

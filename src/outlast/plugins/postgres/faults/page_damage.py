@@ -1,7 +1,8 @@
 """Faults that corrupt a page on disk, by flipping one bit or by zeroing its second half.
 
-Only the file changes. The server's cached copy stays intact until the server rereads the page, when data
-checksums detect the damage, or overwrites it. Source: PostgreSQL manual, "Data Checksums".
+Only the file changes. The server's cached copy stays intact. Data checksums detect the damage when the server
+rereads the page from disk, unless the server has overwritten the page first. Source: PostgreSQL manual, "Data
+Checksums".
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from outlast.systems.base import Cluster
 PAGE_BYTES: Final = 8192
 HEADER_BYTES: Final = 24
 ROW_END_BYTES: Final = 8
-"""Rows fill a page from its end, so its last bytes are the last column of its first row."""
+"""The number of bytes at the end of a table's page in which a bit may be flipped.
+
+Rows fill a page from its end, so these bytes hold the last column of the page's first row.
+"""
 _TABLE: Final = f"""
 SELECT relid::regclass::text, pg_relation_filepath(relid) FROM pg_stat_user_tables
 WHERE pg_relation_size(relid) > {PAGE_BYTES} ORDER BY pg_relation_size(relid) DESC, relname LIMIT 1
@@ -32,7 +36,7 @@ SELECT 'pg_wal/' || name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$' ORDER
 
 
 class PageDamage(SqlFault):
-    """Corrupts a page directly in its file. It has taken effect when the file contains the corrupted page."""
+    """Corrupts a page directly in its file. The fault has taken effect when the file contains the corrupted page."""
 
     mechanism = Mechanism.FILE
     params = (
@@ -126,7 +130,10 @@ async def _settled_table(cluster: Cluster, target: str) -> str:
 
 
 def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, bytes]:
-    """Return the offset and contents of a random page, or of the first, that has data in its second half."""
+    """Return the offset and contents of a page that has data in its second half.
+
+    The page is chosen at random. With ``first``, it is the first such page.
+    """
     try:
         with path.open("rb") as file:
             pages = path.stat().st_size // PAGE_BYTES

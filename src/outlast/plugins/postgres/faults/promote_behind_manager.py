@@ -17,7 +17,11 @@ from outlast.systems.base import Cluster
 
 
 class PromoteBehindManager(SqlFault):
-    """Calls pg_promote(). It has taken effect when there is a new timeline history file, even if since demoted."""
+    """Promotes a standby with pg_promote().
+
+    The fault has taken effect when the node has a new timeline history file, even if the manager has already
+    demoted the node.
+    """
 
     name = "promote_behind_manager"
     about = "promote a standby directly, bypassing the cluster manager"

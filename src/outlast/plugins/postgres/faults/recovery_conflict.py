@@ -1,4 +1,4 @@
-"""A transaction on a standby holds a lock that replay needs, and replay waits for max_standby_streaming_delay.
+"""Fault: a transaction on a standby holds a lock that replay needs, so replay waits for max_standby_streaming_delay.
 
 Source: PostgreSQL manual, "Hot Standby", Handling Query Conflicts.
 """
@@ -26,11 +26,14 @@ SELECT pid FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE application_nam
     SELECT relation FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE backend_type = 'startup' AND NOT granted
 )
 """
-"""SQL that finds the session if it blocks replay. pg_blocking_pids does not see the startup process."""
+"""SQL that finds the fault's session if that session blocks replay.
+
+It joins pg_locks, because pg_blocking_pids does not see the startup process.
+"""
 
 
 class RecoveryConflict(LongTransaction):
-    """Blocks WAL replay. It has taken effect when the standby's startup process waits for the transaction's lock."""
+    """Blocks WAL replay. The fault has taken effect when the startup process waits for the transaction's lock."""
 
     name = "recovery_conflict"
     about = "block WAL replay on a standby with a conflicting transaction"

@@ -88,7 +88,7 @@ class ReplayPause(SqlFault):
         return Effect(True, evidence, {"replayed": positions})
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Compare the replay position with the one at the start."""
+        """Detect that the pause has ended: the startup process is gone, or the replay position has advanced."""
         (target,) = injection.targets
         position, pid = await _replay(cluster, target)
         if pid not in pids_of(injection, "startup", target):

@@ -19,7 +19,7 @@ from outlast.systems.wait import wait_for
 DROP_TIMEOUT_S: Final = 5.0
 UNDEFINED_OBJECT: Final = "42704"
 DUPLICATE_OBJECT: Final = "42710"
-"""Source: PostgreSQL manual, "PostgreSQL Error Codes"."""
+"""SQLSTATE codes. Source: PostgreSQL manual, "PostgreSQL Error Codes"."""
 
 _SLOT: Final = "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s"
 _SLOTS: Final = """
@@ -32,7 +32,10 @@ SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE sl
 
 
 class SlotDrop(SqlFault):
-    """Drops one active slot on each target. It has taken effect when the original WAL sender no longer uses it."""
+    """Drops one active replication slot on each target.
+
+    The fault has taken effect when the original WAL sender no longer uses the slot.
+    """
 
     name = "slot_drop"
     about = "drop a standby's replication slot on the primary"
@@ -102,7 +105,11 @@ class SlotDrop(SqlFault):
         return End(Ending.RECOVERED, f"slot {slot} on {target} was recreated") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Recreate the slot if it is still missing, the server is still a primary, and the operator may do so."""
+        """Recreate the slot if it is still missing and the server is still a primary.
+
+        This counts as a manual repair, so it is done only if the drill allows the ``create_slot`` operator
+        action.
+        """
         folder = cluster.lab.folder
         if not operator_log.allows(folder, "create_slot"):
             return

@@ -1,4 +1,4 @@
-"""Helpers for faults inside PostgreSQL: superuser queries that bypass all routes, and their error type."""
+"""Helpers for faults inside PostgreSQL: a base class, and superuser queries that bypass all routes."""
 
 from __future__ import annotations
 

@@ -29,7 +29,10 @@ CLONE_TIMEOUT_S: Final = 900.0
 
 
 class Upgrade(Fault):
-    """The base class of upgrades, which go from the current binaries (see ``bin``) to the installed ones."""
+    """The base class of upgrades.
+
+    An upgrade replaces the binaries that the spec's ``bin`` selects with the ones installed on this machine.
+    """
 
     mechanism = Mechanism.UPGRADE
     lasts = False
@@ -121,7 +124,10 @@ class MinorUpgrade(Upgrade):
 
 
 class MajorUpgrade(Upgrade):
-    """An upgrade with pg_upgrade. It copies the data, so it can be rolled back until the new version accepts writes."""
+    """An upgrade with pg_upgrade.
+
+    pg_upgrade copies the data, so the upgrade can be rolled back until the new version accepts writes.
+    """
 
     name = "major_upgrade"
     _destroys = (FeatureKind.LOGICAL_SLOT,)

@@ -1,6 +1,6 @@
 """Fault: a burst of WAL followed by a checkpoint, as after a bulk load.
 
-Old segments that nothing retains are removed.
+The checkpoint removes old WAL segments, unless a replication slot or a setting retains them.
 """
 
 from __future__ import annotations
@@ -36,7 +36,11 @@ SELECT div(redo_lsn - '0/0', bytes_per_wal_segment)::bigint FROM pg_control_chec
 
 
 class WalBurst(SqlFault):
-    """Generates WAL. It has taken effect when the last checkpoint has advanced far enough, or pg_wal is full."""
+    """Generates WAL and runs checkpoints.
+
+    The fault has taken effect when the last checkpoint has advanced by the requested number of segments, or when
+    pg_wal is full.
+    """
 
     name = "wal_burst"
     about = "generate WAL and run a checkpoint on the primary, so that old segments are removed"

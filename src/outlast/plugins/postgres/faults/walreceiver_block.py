@@ -1,8 +1,8 @@
 """Faults that suspend a standby's WAL receiver. Its connection stays open, but it confirms no more WAL.
 
-This also makes it possible to cancel a commit that is waiting for a synchronous standby. PostgreSQL then
-reports success, with a warning that the transaction is committed only locally (PostgreSQL manual, "Planning for
-High Availability"). If its session is terminated instead, the commit stands, but the client gets no reply.
+This also makes it possible to cancel a commit that is waiting for a synchronous standby. PostgreSQL then reports
+success, with a warning that the transaction is committed only locally (PostgreSQL manual, "Planning for High
+Availability"). If the commit's session is terminated instead, the commit stands, but the client gets no reply.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND backend_type =
 CANCELLED: Final = b"canceling wait for synchronous replication due to user request"
 _TERMINATED: Final = b"canceling the wait for synchronous replication and terminating connection"
 _GATHER_S: Final = 1.0
-"""After the first commit has blocked, those of the other sessions get this long to block too."""
+"""How long to wait after the first commit has blocked, so that other sessions' commits can block too."""
 
 
 class WalReceiverBlock(SqlFault):
@@ -97,7 +97,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
         Param("wait_s", 5.0, "s", "how long to wait for commits to block on the standby"),
     )
     on = "primary"
-    lasts = False  # A success that was reported to a client cannot be undone.
+    lasts = False  # Healing cannot undo a success that was reported to a client.
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -175,14 +175,19 @@ class StatementCancelInSyncWait(WalReceiverBlock):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Terminate the WAL receivers, so that their servers start new ones.
 
-        WAL that the primary sent but they did not read is lost with their connections, as in a network failure.
+        WAL that the primary sent but the receivers did not read is lost with their connections, as in a network
+        failure.
         """
         await _signal(cluster, injection, signal.SIGTERM)
         await _signal(cluster, injection, signal.SIGCONT)
 
 
 class CommitReplyLost(StatementCancelInSyncWait):
-    """Holds up commits in their wait for a standby, terminates their sessions, and lets the standbys go on."""
+    """Makes commits succeed without their clients getting a reply.
+
+    The fault suspends the standbys' WAL receivers so that commits wait, terminates the waiting sessions, and
+    resumes the receivers.
+    """
 
     name = "commit_reply_lost"
     about = "close the connections of commits that have succeeded, before their clients get the reply"
@@ -193,7 +198,10 @@ class CommitReplyLost(StatementCancelInSyncWait):
         number(params, "wait_s")
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Wait for a commit of a client other than Outlast's connection probe, and terminate all that are waiting."""
+        """Suspend the WAL receivers until a client's commit is waiting, then terminate the waiting sessions.
+
+        The commits of Outlast's connection probe are ignored.
+        """
         waiters = f"{_WAITERS} AND query NOT LIKE '%outlast_connections%'"
         await _signal(cluster, injection, signal.SIGSTOP)
         try:
@@ -202,7 +210,7 @@ class CommitReplyLost(StatementCancelInSyncWait):
                 async def no_commit(target: str = target) -> str:
                     return "" if await rows(cluster, target, waiters) else "no commit is waiting"
 
-                with contextlib.suppress(StalledError):  # ``effective`` reports that
+                with contextlib.suppress(StalledError):  # ``effective`` reports it if no commit arrives.
                     await wait_for(no_commit, unscaled(number(injection.params, "wait_s")), "a commit")
                     await asyncio.sleep(_GATHER_S)
                     await rows(cluster, target, f"SELECT pg_terminate_backend(pid) FROM ({waiters}) w")
@@ -237,7 +245,8 @@ def _logged_since(cluster: Cluster, injection: Injection, target: str, message: 
 
 async def _signal(cluster: Cluster, injection: Injection, number: signal.Signals) -> None:
     for target in _blocked(injection):
-        host = cluster.lab.hosts.get(target)  # A standby is not a target, so it may have been removed.
+        # The standby may have been removed from the lab, because it is not one of the fault's targets.
+        host = cluster.lab.hosts.get(target)
         if host is not None and host.is_on:
             await host.signal(number, pids=pids_of(injection, "receivers", target))
 
