@@ -13,8 +13,8 @@ from outlast.systems.base import Role, RouteView
 ROLES: Final[Mapping[Role, str]] = {Role.PRIMARY: "read-write", Role.STANDBY: "prefer-standby"}
 """The libpq ``target_session_attrs`` for each role that a route can lead to.
 
-It is also set behind a proxy, because a proxy that has not yet noticed a demotion would connect the client to a
-node that rejects writes.
+The option is set on routes through a proxy too, because a proxy that has not yet noticed a demotion would connect
+the client to a node that rejects writes.
 """
 
 

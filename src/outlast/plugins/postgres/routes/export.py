@@ -1,4 +1,4 @@
-"""haproxy.cfg and pgbouncer.ini for the user's own machines."""
+"""Generates haproxy.cfg and pgbouncer.ini for export to the user's own machines."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def haproxy_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> 
 
 
 def pgbouncer_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> dict[str, str]:
-    """Return pgbouncer.ini. PgBouncer has no endpoint for Prometheus."""
+    """Return pgbouncer.ini. ``metrics`` is ignored, because PgBouncer has no endpoint for Prometheus."""
     return {
         "pgbouncer.ini": f"; User passwords are read from {USERLIST}.\n{pgbouncer_config(spec, service, USERLIST)}"
     }

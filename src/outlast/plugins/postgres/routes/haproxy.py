@@ -44,7 +44,10 @@ PROCESS: Final = "haproxy"
 HEALTH_PROCESS: Final = "health"
 START_TIMEOUT_S: Final = 15.0
 COVERED_DELAY_S: Final = 1.0
-"""The margin in each manager's outage model allows a proxy this long to notice a new primary."""
+"""The longest health check delay that is not added to the expected downtime.
+
+The margin in each cluster manager's outage model already allows a proxy this long to notice a new primary.
+"""
 ANSWER_TIMEOUT_S: Final = 10.0
 LOOK_TIMEOUT_S: Final = 1.0
 
@@ -57,21 +60,24 @@ _UNKNOWN: Final = ("", "INI")
 
 
 class HaproxyRoute:
-    """The route through HAProxy. If the cluster has several, clients try them in order."""
+    """The route through HAProxy. If the cluster has several HAProxy services, clients try them in order."""
 
     kind = "haproxy"
     services: tuple[str, ...] = ("haproxy",)
     prepared = True
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return how long its health checks may take to find a new primary."""
+        """Return how long HAProxy's health checks may take to find a new primary.
+
+        The result is None if the delay is at most ``COVERED_DELAY_S``.
+        """
         delay_s = rise_s(HAPROXY_SECTION.of(spec))
         if delay_s <= COVERED_DELAY_S:
             return None
         return OutageModel(delay_s, f"{delay_s:g} s for HAProxy's health checks")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route over the write port and the one over the read port."""
+        """Return two routes: one through HAProxy's write port and one through its read port."""
         services = services_of(spec, self.kind)
         if not services:
             return ()
@@ -89,7 +95,10 @@ class HaproxyRoute:
 
 
 class HaproxyService(Service):
-    """The HAProxy service. If the system has no HTTP health checks, ``health`` runs alongside to provide them."""
+    """The HAProxy service.
+
+    If the system has no HTTP health checks, Outlast's ``health`` module runs on the same host to provide them.
+    """
 
     kind = "haproxy"
     role = Role.BALANCER
@@ -124,8 +133,8 @@ class HaproxyService(Service):
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Reload the configuration by starting a new HAProxy process that takes over the ports.
 
-        The old process exits when its last session ends. It no longer checks the nodes, so it is given at most
-        3 s.
+        The old process exits when its last session ends. It no longer checks the nodes, so ``hard-stop-after``
+        ends it after 3 s at most.
         """
         host = cluster.lab.hosts[service.name]
         old = [
@@ -162,7 +171,10 @@ class HaproxyService(Service):
         return await answers_query(cluster, [(service.name, database), (f"{service.name}/read", database)])
 
     async def _start_health(self, cluster: Cluster, host: Host, *, is_running: bool) -> None:
-        """Write the health service's configuration, which it rereads on every change, and start it if needed."""
+        """Write the health service's configuration, and start the service unless it is running.
+
+        A running service rereads the file whenever it changes.
+        """
         await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
         spec = cluster.spec
         config = HealthConfig(
@@ -195,17 +207,21 @@ def refusal(spec: ClusterSpec) -> str | None:
     services = services_of(spec, "haproxy")
     if not services or spec.image or missing("haproxy"):
         return None
-    plain = replace(spec, tls=False)  # there are no certificates yet
+    plain = replace(spec, tls=False)  # Check without TLS, because the certificates do not exist yet.
     text = config_text(plain, services[0], dict.fromkeys(_SECTIONS), metrics=has_metrics())
     return _objection(program("haproxy"), text)
 
 
 @functools.lru_cache(maxsize=32)
 def _objection(haproxy: str, text: str) -> str | None:
-    """Return why HAProxy rejects a configuration. It is cached because all drills on a cluster check the same one."""
+    """Return why HAProxy rejects a configuration, or None if it accepts it.
+
+    The result is cached, because all drills on a cluster check the same configuration.
+    """
     done = subprocess.run(
         [haproxy, "-c", "-f", "/dev/stdin"],
-        input=f"{text}\nresolvers default\n",  # Otherwise it connects to this machine's name servers.
+        # The empty section keeps HAProxy from connecting to this machine's name servers.
+        input=f"{text}\nresolvers default\n",
         capture_output=True,
         text=True,
         timeout=scaled(ANSWER_TIMEOUT_S),
@@ -294,7 +310,10 @@ def _server_defaults(own: HaproxySpec) -> str:
 
 @functools.cache
 def has_metrics(image: str | None = None) -> bool:
-    """Return whether HAProxy was built with the Prometheus exporter. If not, it rejects a rule that uses it."""
+    """Return whether HAProxy was built with the Prometheus exporter.
+
+    A build without the exporter rejects a configuration that contains ``METRICS_RULE``.
+    """
     if missing("haproxy", image=image):
         return False
     return "prometheus-exporter" in self_description(program("haproxy", image), "-vv", image)
@@ -303,7 +322,7 @@ def has_metrics(image: str | None = None) -> bool:
 def _health_port(spec: ClusterSpec, node: NodeSpec) -> int:
     """Return a node's health check port.
 
-    It derives from the address, so adding or removing nodes does not change it.
+    The port derives from the node's address, so it stays the same when other nodes are added or removed.
     """
     offset = int(IPv4Address(node.address)) - int(IPv4Network(spec.subnet).network_address)
     return _FIRST_HEALTH_PORT + offset % _HEALTH_PORTS

@@ -3,9 +3,9 @@
     OPTIONS /primary    200 if the node accepts writes
     OPTIONS /standby    200 if the node is in recovery
 
-It listens on one port of 127.0.0.1 for each node. It runs on the proxy's host, so it can reach the same servers
-as the proxy. It polls each server over a persistent connection, and answers from the latest result if that is
-at most ``FRESH_S`` old.
+The service listens on one port of 127.0.0.1 for each node. It runs on the proxy's host, so it can reach the same
+servers as the proxy. It polls each server over a persistent connection, and answers from the latest result if
+that is at most ``FRESH_S`` old.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class NodeHealth:
 
     async def watch(self) -> None:
         """Poll the server until cancelled, and reconnect after any error."""
-        import psycopg  # Imported late: it takes 0.1 s, and the ports can be opened first.
+        import psycopg  # Imported late, so that the ports open without waiting 0.1 s for psycopg.
 
         node, config = self._node, self._config
         while True:
@@ -120,7 +120,10 @@ class NodeHealth:
 
 
 async def serve(path: Path) -> None:
-    """Serve health checks until cancelled. The configuration file is replaced atomically, and reread on change."""
+    """Serve health checks until cancelled, and reread the configuration file whenever it changes.
+
+    The file is replaced atomically, so a read never sees a partial file.
+    """
     served: dict[CheckedNode, tuple[asyncio.Server, asyncio.Task[None]]] = {}
     read_at = 0
     while True:

@@ -13,14 +13,20 @@ from outlast.systems.base import OutageModel, RouteView
 
 
 class LibpqRoute:
-    """A multi-host connection string with ``target_session_attrs``. Nodes in ``prefer_zone`` come first."""
+    """The route without a proxy: a multi-host connection string with ``target_session_attrs``.
+
+    The string lists the nodes in ``prefer_zone`` first.
+    """
 
     kind = "libpq"
     services: tuple[str, ...] = ()
     prepared = True
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return how long the cluster's endpoint stays stale, if it has one."""
+        """Return how long the cluster's endpoint stays stale after a failover, or None if there is no endpoint.
+
+        The endpoint is a single name for the primary, as on a managed database.
+        """
         if (endpoint := endpoint_of(spec)) is None:
             return None
         return OutageModel(endpoint.stale_s, f"{endpoint.stale_s:g} s for the endpoint's stale name")

@@ -45,7 +45,7 @@ _TLS: Final = {
     "client_tls_sslmode": "require",
     "client_tls_cert_file": certificates.HOST_PEM,
     "client_tls_key_file": certificates.HOST_PEM,
-    "client_tls_ca_file": certificates.TRUSTED,  # It verifies any certificate that a client presents.
+    "client_tls_ca_file": certificates.TRUSTED,  # PgBouncer verifies any client certificate against this CA.
     "server_tls_sslmode": "verify-full",
     "server_tls_ca_file": certificates.TRUSTED,
 }
@@ -61,7 +61,7 @@ class PgbouncerRoute:
     prepared = False
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return the delay of the HAProxy behind it."""
+        """Return the failover delay of the HAProxy behind PgBouncer."""
         return HaproxyRoute().delay(spec)
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
@@ -114,7 +114,8 @@ class PgbouncerService(Service):
             argv = [program("pgbouncer", host.image), str(config)]
             await host.spawn(Program(PROCESS, argv, self.logs["pgbouncer"], uid=POSTGRES_UID))
 
-        async def deaf() -> str:  # Its port is not published yet, so a query is not possible.
+        # Only try to connect: the port is not published yet, so a query is not possible.
+        async def deaf() -> str:
             try:
                 (await cluster.lab.dial(service.address, CLIENT_PORT, LOOK_TIMEOUT_S)).close()
             except OSError:
@@ -167,7 +168,9 @@ def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str
 
 
 def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
-    """Return the error for each setting that is rejected, by name. PgBouncer is only asked if it is installed.
+    """Return the error for each rejected setting, by name.
+
+    The settings that Outlast manages are always rejected. The others are checked only if PgBouncer is installed.
 
     PgBouncer has no option to check a configuration, so it is started with nowhere to listen. It parses the
     file first, and then exits.
@@ -207,5 +210,8 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
 
 
 def userlist(passwords: Mapping[str, str]) -> str:
-    """Return PgBouncer's ``auth_file``. The passwords are in plain text because it logs in to servers with them."""
+    """Return the contents of PgBouncer's ``auth_file``.
+
+    The passwords are in plain text, because PgBouncer needs them to log in to the servers.
+    """
     return "".join(f"{identifier(user)} {identifier(word)}\n" for user, word in passwords.items())
