@@ -1,7 +1,8 @@
-"""Connections that work whatever the database's encoding and DateStyle, and whatever PGCLIENTENCODING says.
+"""Connections that work regardless of the database's encoding, its DateStyle and PGCLIENTENCODING.
 
 The server is never asked to convert text. Role names, database names and settings are shared by all databases, so
-their bytes need not be valid in this one's encoding, and a failed conversion would fail the whole query.
+their bytes need not be valid in the current database's encoding, and a failed conversion would fail the whole
+query.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class _JsonLoader(_TextLoader):
 
 
 async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) -> Connection:
-    """Connect as psycopg does. Text is always returned as str. Raises psycopg.Error."""
+    """Open a psycopg connection that returns text as str in any database encoding. Raises psycopg.Error."""
     # An empty value overrides PGCLIENTENCODING and selects the database's encoding.
     connection = await psycopg.AsyncConnection.connect(dsn, autocommit=True, client_encoding="", **params)
     if _reported(connection, b"client_encoding") in _WITHOUT_CODEC:
@@ -60,13 +61,13 @@ async def open_connection(dsn: str, *, autocommit: bool = False, **params: Any) 
 
 
 async def _adjust(connection: Connection) -> None:
-    """Select the ISO DateStyle and the server's encoding. A server with the usual settings gets no statement.
+    """Select the ISO DateStyle and the server's encoding. No statement is sent if both are already selected.
 
     This also works through PgBouncer, which tracks both settings for each client.
     """
     encoding = _reported(connection, b"server_encoding")
     if not (_reported(connection, b"DateStyle") or "ISO").startswith("ISO"):
-        await connection.execute("SET DateStyle = ISO")  # psycopg parses timestamps in no other style
+        await connection.execute("SET DateStyle = ISO")  # psycopg can parse timestamps only in the ISO style.
     if encoding not in ("", _reported(connection, b"client_encoding"), *_WITHOUT_CODEC):
         await connection.execute(sql.SQL("SET client_encoding = {}").format(encoding))
 

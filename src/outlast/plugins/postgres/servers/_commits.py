@@ -1,4 +1,4 @@
-"""How durable a server's commits are, and the statements that write a commit without changing data."""
+"""Classifies how durable a server's commits are, and defines statements that commit without changing data."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from outlast.plugins.postgres.section import POSTGRESQL
 # Assigning a transaction ID makes the commit write WAL even on an idle server. Outlast's own sessions do not
 # wait for a standby.
 WRITE: Final = "SELECT txid_current()"
-# The commit of WRITE is flushed by the WAL writer, which stops flushing when the clock steps back. This
-# statement also writes a WAL message, so that its backend flushes the commit itself.
+# The WAL writer flushes the commit of WRITE, but it stops flushing when the clock steps back. FLUSHED_WRITE also
+# writes a WAL message, which makes the backend flush the commit itself.
 FLUSHED_WRITE: Final = f"{WRITE} FROM pg_logical_emit_message(true, 'outlast', '')"
 
 

@@ -17,7 +17,13 @@ _BARE_NAME: Final = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class StandbyNames:
-    """A value of ``synchronous_standby_names``: commits wait for ``count`` of ``names``, any of them if ``quorum``."""
+    """A parsed value of ``synchronous_standby_names``.
+
+    Attributes:
+        quorum: Whether any ``count`` standbys will do (ANY), as opposed to the first ones in the list (FIRST).
+        count: The number of standbys that a commit waits for.
+        names: The names of the candidate standbys, without quotes.
+    """
 
     quorum: bool
     count: int
@@ -25,7 +31,7 @@ class StandbyNames:
 
 
 def standby_names(text: str) -> StandbyNames:
-    """Return what the setting means, without validating it. An empty one has a count of 0."""
+    """Parse a value of ``synchronous_standby_names`` without validating it. An empty value has a count of 0."""
     head = re.match(_COUNT, text)
     listed = re.findall(_NAME, text[head.end() :] if head else text)
     names = tuple(name[1:-1].replace('""', '"') if name[0] == '"' else name for name in listed)
@@ -34,7 +40,10 @@ def standby_names(text: str) -> StandbyNames:
 
 
 def is_valid_list(text: str) -> bool:
-    """Return whether PostgreSQL accepts the setting. Unlike ``VALID_NAMES``, it knows which names need quotes."""
+    """Return whether PostgreSQL accepts a value of ``synchronous_standby_names``.
+
+    Unlike ``VALID_NAMES``, this function also checks that the names that need quotes have them.
+    """
     if not text:
         return True
     if not VALID_NAMES.fullmatch(text) or standby_names(text).count < 1:

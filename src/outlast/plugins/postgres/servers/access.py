@@ -9,7 +9,7 @@ REPLICATOR: Final = "replicator"
 
 
 def own_rules(subnet: str) -> list[str]:
-    """Return the pg_hba.conf lines that follow the user's own. They allow password logins from the entire lab."""
+    """Return Outlast's pg_hba.conf lines, which come after the user's and allow password logins from the entire lab."""
     return [
         "local all all scram-sha-256",
         "local replication all scram-sha-256",

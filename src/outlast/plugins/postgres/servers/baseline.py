@@ -70,7 +70,8 @@ _CONTENTS: Final = "\nUNION ALL ".join(
         "SELECT 'tables', (oid, relowner, relacl, reloptions, relrowsecurity)::text " + _FROM_TABLES,
     ]
 )
-# Returns a query for each table. query_to_xml could run them at once, but the bundled PostgreSQL has no XML support.
+# Returns one hashing query for each table. query_to_xml could run them all in this statement, but the bundled
+# PostgreSQL has no XML support.
 _ROW_QUERIES: Final = f"""
 SELECT format($$SELECT 'tables', (%s, count(*), sum(hashtext(ROW(entry.*)::text)))::text FROM %s AS entry$$,
               oid, oid::regclass) {_FROM_TABLES}
@@ -127,7 +128,7 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
     primary = await _healthy_primary(cluster)
     if same_primary and primary != baseline.primary:
         raise ClusterError(f"{primary} is the primary, not {baseline.primary}")
-    # PostgreSQL has quoted each identity.
+    # The names are safe to put into SQL, because pg_identify_object has already quoted them.
     created = sorted(await _rows(cluster, primary, _OBJECTS) - baseline.objects)
     if created:
         drops = "".join(f"DROP {kind} IF EXISTS {identity} CASCADE;" for kind, identity in created)

@@ -49,7 +49,7 @@ async def make_data(
 ) -> None:
     """Create identical data directories, so that standbys need no base backup. Raises ClusterError.
 
-    The primary also gets the cluster's roles and database, and runs the SQL statements in ``roles``.
+    The primary also gets the cluster's roles and database, and the SQL statements in ``roles`` are run on it.
     """
     primary = servers[spec.primary().name]
     seed = await the_seed(lab, spec, primary.install)
@@ -84,7 +84,7 @@ async def make_witness_data(
 
 
 async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:
-    """Return the cached seed directory for an installation, and create it in the lab if it is not cached yet."""
+    """Return an installation's seed (its template data directory), and create the seed if it is not cached yet."""
     return cached_seed(install, checksums=spec.checksums) or await make_seed(
         lab, install, checksums=spec.checksums
     )
@@ -121,7 +121,8 @@ async def _create_roles(
 
 def password(passwords: Credentials, user: str) -> str:
     """Return the ``PASSWORD`` clause for a role. It contains a SCRAM verifier instead of the password."""
-    # Key stretching adds no security to a password of 144 random bits, and takes most of a login's CPU time.
-    # However, some drivers reject a low iteration count.
+    # Use a single SCRAM iteration if only Outlast's clients log in. Key stretching adds no security to a password
+    # of 144 random bits, and takes most of a login's CPU time. Other clients get the usual count, because some
+    # drivers reject a low one.
     iterations = 1 if ONLY_OWN_CLIENTS.get() else ITERATIONS
     return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"

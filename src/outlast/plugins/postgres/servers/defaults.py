@@ -121,5 +121,8 @@ def rendered_backup(spec: ClusterSpec) -> RenderedSettings:
 
 
 def rendered_node(spec: ClusterSpec, parameters: Mapping[str, str], major: int) -> RenderedSettings:
-    """Return a ``PostgresServer``'s parameters for ``rendered_programs``. Reports list those that are not defaults."""
+    """Return the settings of a server that Outlast starts itself, for a system's ``rendered_programs``.
+
+    Reports list the settings that differ from PostgreSQL's defaults.
+    """
     return rendered_server(spec, {**parameters, **standby_connection()}, server_table(major))

@@ -20,9 +20,9 @@ _BY_HOST: Final = ("host", "hostaddr", "port")
 def multi_host_dsn(hosts: Sequence[tuple[str, int]], database: str, user: str, attributes: str) -> str:
     """Return a connection string that tries the hosts in order until one matches ``target_session_attrs``.
 
-    It sets two timeouts. Without ``connect_timeout``, libpq waits minutes for a dead host. Without
+    The string sets two timeouts. Without ``connect_timeout``, libpq waits minutes for a dead host. Without
     ``tcp_user_timeout``, an open connection to a host that lost power hangs. The string contains no password,
-    because libpq reads it from the password file.
+    because libpq reads the password from the password file.
     """
     return (
         f"host={','.join(address for address, _port in hosts)}"

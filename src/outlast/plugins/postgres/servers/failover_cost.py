@@ -43,10 +43,12 @@ class ExpectedLoss:
 
 
 def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[ExpectedLoss, ...]:
-    """Return the loss from promoting each standby, smallest first.
+    """Return the loss from promoting each standby.
+
+    Standbys that have every acknowledged commit come first, and within each group the smallest loss comes first.
 
     Args:
-        looks: Samples of the primary. The worst sample counts for each standby.
+        looks: Samples of the primary. For each standby, the worst sample is used.
     """
     worst: dict[str, ExpectedLoss] = {}
     for primary in looks:

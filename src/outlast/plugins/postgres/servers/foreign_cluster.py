@@ -29,7 +29,10 @@ from outlast.systems.base import ClusterView, NodeView, Role
 RATE_LOOK_S: Final = 0.5
 RETAINED_BYTES_MAX: Final = 1024**3
 _CATCHUP_BYTES: Final = 16 * 1024**2
-"""Servers are not read at the same instant, so a smaller gap does not show that a standby is behind."""
+"""How far a standby must be behind the primary to be reported as catching up.
+
+The servers are not read at the same instant, so a smaller gap does not show that the standby is behind.
+"""
 HIDDEN: Final = "not visible to this user"
 
 
@@ -211,7 +214,10 @@ def _told_of(
 
 
 def _has_receiver(facts: Survey) -> bool:
-    """Return whether a WAL receiver is connected. Every user can then see its row in pg_stat_wal_receiver."""
+    """Return whether a standby's WAL receiver is connected.
+
+    Any user can see that the receiver has a row in pg_stat_wal_receiver, even if its details are hidden.
+    """
     return facts.receiver is not None or facts.upstream is not None
 
 
@@ -222,7 +228,7 @@ def _may_stream(facts: Survey) -> bool:
 def _standby_state(
     facts: Survey, told: SeenStandby | None, primary: Survey | None, seen: Sequence[ServerSighting]
 ) -> str:
-    """Return a standby's replication state. It is "streaming" only if there is evidence of streaming."""
+    """Return a standby's replication state. The result is "streaming" only if there is evidence of streaming."""
     if facts.paused:
         return "replay paused"
     if not _may_stream(facts):
@@ -235,9 +241,11 @@ def _standby_state(
         held = max(facts.received, facts.view.lsn)
         behind = primary.received - held if held else 0
         surveys = [server.survey for server in seen if server.survey]
-        # A WAL receiver that is hung or partitioned outlives its WAL sender.
+        # A WAL receiver that is hung or partitioned outlives its WAL sender, so compare the numbers of senders
+        # and receivers.
         lacks_sender = sum(len(survey.standbys) for survey in surveys) < sum(map(_has_receiver, surveys))
-        # A detached standby may still feed cascading standbys, so a missing sender alone proves nothing.
+        # A detached standby may still feed cascading standbys, so a missing sender alone does not prove that this
+        # standby has stopped streaming. It must also be behind, or the primary must have no standbys.
         if REPLICATION not in primary.refused and lacks_sender and (behind > 0 or not primary.standbys):
             return "not confirmed by the primary"
         if behind > _CATCHUP_BYTES:
@@ -303,7 +311,7 @@ def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | Non
 
 
 def _name(sighting: ServerSighting, facts: Survey) -> str:
-    """Return a server's name: the one it was given, or else a standby's application_name, or else ``host:port``."""
+    """Return a server's name: the caller's name for it, or else a standby's application_name, or else ``host:port``."""
     if sighting.name:
         return sighting.name
     # A user without pg_monitor sees cluster_name instead, which several servers may share.

@@ -1,4 +1,4 @@
-"""Checks the user's pg_hba.conf rules: whether PostgreSQL can load them, and whether they lock the lab out.
+"""Checks the user's pg_hba.conf rules: whether PostgreSQL can load them, and whether they lock out the lab's roles.
 
 PostgreSQL only parses the file in a running server, so the checks are done here.
 """

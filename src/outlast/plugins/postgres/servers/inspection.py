@@ -74,8 +74,8 @@ SELECT current_setting('server_version'), ({SYSTEM_ID}),
        coalesce((SELECT substring(setting from 'application_name=''?([^ '']+)') FROM pg_settings
                  WHERE name = 'primary_conninfo'), nullif(current_setting('cluster_name'), ''))
 """
-# Only application_name is extracted from primary_conninfo, on the server, because the rest may contain a
-# password.
+# In the query above, the server extracts only application_name from primary_conninfo, because the rest may
+# contain a password.
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ class SeenStandby:
     """A standby as its upstream server reports it. LSNs are in bytes and lags in seconds, or None if not visible.
 
     Attributes:
-        slot: The replication slot that it uses, or None.
+        slot: The replication slot that the standby uses, or None.
         kind: The type of replication client. See ``wal_consumers``.
     """
 
@@ -127,15 +127,14 @@ class Survey:
             access to WAL positions is denied.
         replayed_ago_s: The age of the last replayed commit.
         sees_all: Whether this user has pg_monitor, and so can see other users' replication connections.
-        calls_itself: The application_name that a standby sends upstream if that is visible, or else
-            cluster_name.
+        calls_itself: The application_name that a standby sends upstream if that is visible, or else cluster_name.
         upstream: The host and port that a standby replicates from, or None if they are not visible.
         slot: The slot that a standby uses on its upstream server.
         own_commit: The roles and databases that override synchronous_commit.
         consumers: The clients that stream WAL but cannot be promoted.
-        refused: The functions and views that this user may not use.
-        receiver: The status of the WAL receiver. It is "" if the receiver is connected but its status is
-            hidden, and None if no receiver is visible.
+        refused: The functions and views that the connected user may not use.
+        receiver: The status of the WAL receiver. It is "" if the receiver is connected but its status is hidden,
+            and None if no receiver is visible.
     """
 
     view: ServerView
@@ -181,7 +180,7 @@ async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
 
 
 async def brief_survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
-    """Read a lab's server as its superuser, without the slots and settings. That takes half the CPU time."""
+    """Read the state of a lab's server as its superuser. Skipping the slots and settings halves the CPU time."""
     ((has_senders,),) = await _rows(connection, _HAS_SENDERS)
     return await _replication_survey(connection, has_senders=has_senders)
 

@@ -42,7 +42,7 @@ WHERE relkind = 'r' AND oid >= 16384 AND relpersistence <> 't' AND (relpersisten
 
 @dataclass(frozen=True, slots=True)
 class LogicalPeer:
-    """One of the two servers. All methods raise ClusterError."""
+    """One of the two servers in a logical replication. All methods raise ClusterError."""
 
     spec: ClusterSpec
     node: NodeSpec
@@ -57,7 +57,10 @@ class LogicalPeer:
         return int(await self.ask(_TIMELINE))
 
     async def start_aside(self, timeline: int = 0) -> LogicalPeer:
-        """Start a stopped server aside. It is first promoted repeatedly until it has reached at least ``timeline``."""
+        """Start a stopped server on ``ASIDE_PORT``, without its cluster manager, and return the peer for that port.
+
+        The server is first promoted repeatedly, until its timeline is at least ``timeline``.
+        """
         peer = replace(self, server=replace(self.server, port=ASIDE_PORT))
         server = peer.server
         await server.configure(own_parameters(self.spec, self.node), hba_lines(self.spec))

@@ -14,11 +14,17 @@ from outlast.systems import credentials, maintenance
 
 
 class OperableServers(ServerGroup, ABC):
-    """The base class of a manager's cluster. Implement the abstract methods, ``view`` and ``model``."""
+    """The base class of each manager's cluster. A subclass implements the abstract methods, ``view`` and ``model``."""
 
     @abstractmethod
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
-        """Return a standby's host, or raise ClusterError with the reason why it cannot be ``act`` ("reseeded")."""
+        """Return a standby's host, or raise ClusterError if an operation cannot be applied to the node.
+
+        Args:
+            node: The node that must be a standby.
+            act: The operation as a past participle, such as "reseeded", for the error message.
+            must_be_on: Whether the node's host must be powered on.
+        """
 
     @abstractmethod
     async def start_node(self, node: str) -> None:
@@ -42,7 +48,11 @@ class OperableServers(ServerGroup, ABC):
         return host
 
     async def set_maintenance(self, node: str, on: bool) -> None:
-        """Stop a standby and keep it out, or start it and wait until it streams. Raises ClusterError."""
+        """Turn a standby's maintenance mode on or off. Raises ClusterError.
+
+        Turning it on stops the standby and keeps it stopped. Turning it off starts the standby and waits until it
+        streams.
+        """
         host = self.lab.hosts[node]
         if on:
             await self.require_standby(node, "put into maintenance mode")
@@ -60,7 +70,7 @@ class OperableServers(ServerGroup, ABC):
         return {credentials.PASSFILE: self.credentials.passfile.read_bytes()}
 
     async def make_host(self, node: NodeSpec) -> Host:
-        """Create a node's host, powered off, unless it exists, and write its files. Raises HostError."""
+        """Write a node's files to its host. A missing host is first created, powered off. Raises HostError."""
         host = self.lab.hosts.get(node.name) or await self.lab.add_host(node.name, node.address, power=False)
         for path, content in self.node_files(node, host).items():
             await host.put(path, content)

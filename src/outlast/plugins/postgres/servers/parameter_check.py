@@ -83,7 +83,7 @@ def has_libraries(install: PostgresInstall, names: Iterable[str]) -> bool:
 
 
 def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[str, str]:
-    """Return PostgreSQL's error for each parameter that it rejects by name, or {} if it accepts them all."""
+    """Return PostgreSQL's error for each rejected parameter, by name. Errors that name no parameter are omitted."""
     left, refused = dict(parameters), dict[str, str]()
     while left and (reasons := _reasons(install, tuple(left.items()))):
         spelled = {name.lower(): name for name in left}  # PostgreSQL reports timezone as TimeZone

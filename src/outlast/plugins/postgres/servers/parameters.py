@@ -122,7 +122,7 @@ async def _change(
 async def _go_back(
     cluster: _Served, before: Mapping[str, str], contexts: Mapping[str, str], progress: Progress
 ) -> None:
-    """Restore the previous parameters on every node, including one that failed to start with the new ones."""
+    """Restore the previous parameters on every node, including any node that failed to start with the new values."""
     await cluster.set_parameters(before)
     view = await cluster.view()
     for node in cluster.spec.nodes:

@@ -43,23 +43,30 @@ SAMPLE_TIMEOUT_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 2.0
 CLOCK_TIMEOUT_S: Final = 5.0
 ARRIVAL_S: Final = 2.0
-"""How long the health check waits for a WAL record to reach every server, on an idle machine, before it retries."""
+"""How long the health check waits for a WAL record to reach every server before it retries.
+
+The timeout is scaled up on a busy machine.
+"""
 POLL_S: Final = 0.02
 _SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
 _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
 _WATCH_EVERY_S: Final = 0.05
-"""Short, because another query may replace the watched one within a fraction of a second."""
+"""The poll interval of ``_next_change``.
+
+It is short, because a session may replace the watched query with another within a fraction of a second.
+"""
 
 
 class ProbedServers(ABC):
     """A mixin that implements the capabilities in ``outlast.systems.probes`` on top of ``connect``."""
 
     synchronous_commit = ""
-    """The value that clients get, if it is known to differ from that in the servers' files."""
+    """The clients' value of synchronous_commit if it is known to differ from the servers' files, or else ""."""
     _prepares_probes = False
     """Whether probes use prepared statements.
 
-    Planning costs more than running a probe, but a pooler may not support them.
+    Preparing helps because planning a probe costs more than running it, but a pooler may not support prepared
+    statements.
     """
 
     @abstractmethod
@@ -77,7 +84,10 @@ class ProbedServers(ABC):
             await connection.close()
 
     async def _probe(self, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
-        """Run ``ask`` on a connection that ``keeping_probes`` has kept, or else on a new one. Raises as ``_query``."""
+        """Run ``ask`` on a connection that ``keeping_probes`` has cached, or else on a new connection.
+
+        Raises the same errors as ``_query``.
+        """
 
         async def connect() -> Connection:
             connection = await self.connect(node, timeout_s=LOOK_TIMEOUT_S)
@@ -88,7 +98,7 @@ class ProbedServers(ABC):
         return await probe((id(self), node), connect, ask, psycopg.Error)
 
     async def _client_commit(self, connection: Connection) -> str:
-        """Return the clients' synchronous_commit, or "" if they get that of the servers' files."""
+        """Return the clients' value of synchronous_commit, or "" if they use the value in the servers' files."""
         return self.synchronous_commit
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
@@ -110,11 +120,13 @@ class ProbedServers(ABC):
                 await connection.close()
 
     async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
-        """Write a WAL record on the primary, and describe the servers that do not receive it. Return "" if all do."""
+        """Write a WAL record on the primary, and describe the servers that do not receive it, or return "" if none."""
         if view.primary is None:
             return "no primary"
         spec = cast("Cluster", self).spec
-        # Clients' unflushed commits are real lag, which the probe must not hide by flushing them.
+        # Force a flush only in a lab that allows clock faults, which can stall the WAL writer. If clients may
+        # commit asynchronously, their unflushed commits are real lag, which the probe must not hide by flushing
+        # them.
         flushes = spec.clocks and not commits_async(spec) and not isinstance(self, ConfinesLoad)
         write = partial(fetch_within, query=FLUSHED_WRITE if flushes else WRITE, timeout_s=LOOK_TIMEOUT_S)
         try:
@@ -129,7 +141,10 @@ class ProbedServers(ABC):
         return "; ".join(filter(None, troubles))
 
     async def _next_change(self, node: str, query: str, timeout_s: float) -> bool:
-        """Wait until a query's one value grows. Return False if it is NULL, cannot be read or does not grow."""
+        """Poll a query that returns a single value, and return True once the value increases.
+
+        Return False if the first value is NULL, the query fails, or the timeout expires.
+        """
         with contextlib.suppress(psycopg.Error, OSError):
             async with asyncio.timeout(timeout_s), contextlib.AsyncExitStack() as stack:
                 connection = await self.connect(node)
@@ -190,7 +205,8 @@ async def _text(connection: Connection, query: str) -> str:
 def _should_follow(node: NodeView) -> bool:
     """Return whether a node should receive new WAL promptly.
 
-    A node that should be streaming but is not is already reported by the cluster view.
+    Nodes in maintenance or in archive recovery are exempt. The cluster view already reports a node that has
+    unexpectedly stopped streaming.
     """
     return node.role in _SERVING and node.state not in _NOT_STREAMED
 
@@ -236,6 +252,6 @@ async def _position(connection: Connection) -> tuple[int, int] | None:
 
 def _refuses_position(connection: Connection) -> bool:
     refused = known_refused(connection)
-    if {RECEIVER, RECOVERY} <= refused:  # a standby's timeline comes from one of these
+    if {RECEIVER, RECOVERY} <= refused:  # A standby's timeline comes from one of these two sources.
         return True
     return TIMELINES in refused or bool(refused & POSITIONS)

@@ -1,7 +1,8 @@
 """Reads what PostgreSQL's processes are stuck on, from their titles.
 
-PostgreSQL logs nothing while a shutdown waits for a WAL sender or a commit for a standby, and a server that is shutting
-down accepts no connection that could ask. Source: PostgreSQL manual, "Standard Unix Tools".
+PostgreSQL logs nothing while a shutdown waits for a WAL sender or while a commit waits for a standby. A server
+that is shutting down also accepts no connections, so it cannot be queried. Source: PostgreSQL manual, "Standard
+Unix Tools".
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _HELPER: Final = re.compile(r": (walsender|archiver)\b")
 
 
 def waits(processes: Sequence[ProcessInfo]) -> dict[tuple[int, str], str]:
-    """Return a line for each of a host's processes that waits, by pid and title."""
+    """Return a description of each waiting process on a host, keyed by the process's pid and title."""
     titled = [process for process in processes if process.title]
     found = {
         (process.pid, process.title): f"{meaning}: {process.title}"
@@ -31,7 +32,9 @@ def waits(processes: Sequence[ProcessInfo]) -> dict[tuple[int, str], str]:
     }
     if any(_SERVING.search(process.title) for process in titled):
         return found
-    # The checkpointer waits for logical WAL senders, and the physical ones and the archiver for the checkpointer.
+    # The server is shutting down. The checkpointer waits for the logical WAL senders, and the physical WAL
+    # senders and the archiver wait for the checkpointer. So while the checkpointer is running, only a logical WAL
+    # sender can be blocking the shutdown.
     before_checkpoint = any(": checkpointer" in process.title for process in titled)
     for process in titled:
         is_logical = ": walsender" in process.title and not re.search(r" (streaming|catchup) ", process.title)

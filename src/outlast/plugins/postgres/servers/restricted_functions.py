@@ -28,9 +28,9 @@ class _Optional(NamedTuple):
     """A function or view that a server may deny access to.
 
     Attributes:
-        probe: The template of a query that tests access to it.
-        stand_in: The SQL that replaces it, or "" for a view.
-        figure: What Outlast cannot report without it.
+        probe: The template of a query that tests access to the function or view.
+        stand_in: The SQL that replaces a denied function, or "" for a view.
+        figure: The information that Outlast cannot report if access is denied.
     """
 
     probe: str
@@ -85,7 +85,8 @@ def without(query: str, refused: Collection[str]) -> str:
         return query
     if TIMELINES in refused or "pg_current_wal_insert_lsn()" in refused:
         query = query.replace(_WAL_FILE, _ANY_WAL_FILE)
-    if RECOVERY in refused:  # the last checkpoint alone may show a timeline that the standby has left
+    # Drop the checkpoint fallback too, because alone it may show a timeline that the standby has left.
+    if RECOVERY in refused:
         refused = {*refused, "pg_control_checkpoint()"}
     empty = []
     for name in sorted(refused):

@@ -44,7 +44,8 @@ Source: PostgreSQL documentation, "Hot Standby", "Administrator's Overview".
 def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
     """Return the cache path of an installation's seed, whether or not it exists."""
     kind = "checksums" if checksums else "plain"
-    if install.image:  # builds of one version may differ in their block size or catalog
+    # Put a checksum in the name: builds of one version may differ in block size or catalog.
+    if install.image:
         kind += (
             f"-{zlib.crc32(image_output(install.image, 'cksum', install.program('postgres')).encode()):08x}"
         )
@@ -67,7 +68,7 @@ async def initdb(lab: Lab, install: PostgresInstall, data: Path, *, checksums: b
         f"--username={SUPERUSER}",
         "--encoding=UTF8",
         "--locale=C",
-        "--auth-local=trust",  # for initdb's own single-user run; the cluster writes its own pg_hba.conf
+        "--auth-local=trust",  # For initdb's own single-user run. The cluster replaces pg_hba.conf.
         "--auth-host=reject",
         "--no-sync",
     ]

@@ -36,7 +36,10 @@ LOG: Final = "log/postgresql.log"
 
 @dataclass(frozen=True, slots=True)
 class PostgresServer:
-    """One server, with its data in ``data`` in its host's directory. Passwords come from the host's passfile."""
+    """A PostgreSQL server on a lab's host.
+
+    Its data directory is ``data``, inside the host's directory. Passwords come from the host's password file.
+    """
 
     host: Host
     install: PostgresInstall
@@ -83,12 +86,12 @@ class PostgresServer:
         Raises ClusterError with the end of the server's log if it does not start in time.
         """
         await self._forget_pid()
-        # pg_ctl passes both paths to a shell, so they are relative to the host's directory, which is the
-        # working directory.
+        # Use paths relative to the working directory, which is the host's directory, because pg_ctl passes both
+        # paths to a shell.
         done = await self._run("pg_ctl", "start", "-D", "data", "-l", LOG, "-w",
                                "-t", str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
-        # If a standby exits immediately, pg_ctl assumes that recovery was configured to shut it down, and
-        # returns 0.
+        # Check the pid as well as the exit code. If a standby exits immediately, pg_ctl assumes that recovery was
+        # configured to shut it down, and returns 0.
         if done.code != 0 or not (pids := await self.pids()):
             raise ClusterError(
                 f"PostgreSQL did not start on {self.host.name}: {done.stderr.strip()}\n"

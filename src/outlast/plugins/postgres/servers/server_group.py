@@ -29,13 +29,16 @@ POSTGRES: Final = "postgres"
 """The name that selects all of PostgreSQL's processes in ``process_ids``."""
 
 POSTMASTER: Final = "postmaster"
-"""PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
+"""The name that selects only PostgreSQL's parent process.
+
+That process accepts new connections, and open sessions do not depend on it.
+"""
 
 LOOK_TIMEOUT_S: Final = 2.0
 _STARTED: Final = "SELECT pg_postmaster_start_time()::text"
 
 Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
-"""The result of probing a node: its server's state, or None if it does not respond, and its standbys."""
+"""The result of probing a node: its server's state (None if the server does not respond), and its standbys."""
 
 
 async def _look(connection: views.Connection) -> Look:
@@ -98,7 +101,7 @@ class ServerGroup(FeaturedServers):
         )
 
     async def look_inside(self, node: str) -> Look:
-        """Probe a node's server. Return its state, or None if it does not respond, and its standbys."""
+        """Probe a node's server. Return its state and its standbys, or ``(None, ())`` if it does not respond."""
         host = self.lab.hosts.get(node)
         # A node has no host or port if adding or removing it was interrupted.
         if host is None or not host.is_on or node not in self.lab.published:
@@ -177,7 +180,7 @@ class ServerGroup(FeaturedServers):
         Args:
             shown: The state that the node's own server reports.
             said: The node's replication state, as the primary reports it.
-            state: The manager's state for the node, which is used if the primary does not list it.
+            state: The manager's state for the node, which is used if the primary does not list the node.
             managed: Whether the node's manager is healthy.
         """
         if shown is not None and not shown.in_recovery:

@@ -175,7 +175,7 @@ async def reseed(config: ServerConfig, primary: str, say: Say) -> None:
 
 
 def _alone(config: ServerConfig) -> AbstractAsyncContextManager[None]:
-    """Return the lock for rebuilding this server. Its agent and Outlast may both try to rebuild it at once."""
+    """Return the lock for rebuilding this server, which the node's agent and Outlast may both attempt at once."""
     place = config.server.host.folder / LOCK
     return exclusive_lock(place, BACKUP_TIMEOUT_S, f"{config.name} is being rebuilt by another process")
 
@@ -191,7 +191,10 @@ async def _follows(config: ServerConfig, primary: str) -> bool:
 
 
 async def _reaches(config: ServerConfig, primary: str) -> None:
-    """Wait until the primary is reachable from this host and has its slot. A restored link takes a moment to work."""
+    """Wait until the primary is reachable from this host, and create this server's replication slot on it.
+
+    The attempt is retried, because a network link that was just restored takes a moment to work.
+    """
 
     async def unmet() -> str:
         try:
@@ -206,8 +209,8 @@ async def _reaches(config: ServerConfig, primary: str) -> None:
 async def _take_back(config: ServerConfig, primary: str, say: Say) -> None:
     """Rewind a stopped server to the point where it diverged from the primary, or else take a base backup.
 
-    The checkpoint lets pg_rewind see the primary's new timeline, which it reads from the control file before
-    PostgreSQL 16.
+    A checkpoint is first run on the primary. Before PostgreSQL 16, pg_rewind reads the primary's timeline from
+    the control file, which shows a new timeline only after a checkpoint.
     """
     await config.server.ask(primary, "CHECKPOINT", REWIND_TIMEOUT_S)
     try:

@@ -26,11 +26,15 @@ async def sees_replication(connection: Connection) -> bool:
 
 
 async def with_marked_timeline(connection: Connection, seen: ServerView) -> ServerView:
-    """On a primary, record the timeline. On a standby, return ``seen`` with the newest timeline that it has replayed.
+    """Record a primary's timeline in the marker table, or correct a standby's timeline from that table.
+
+    For a standby, the result is ``seen`` with the newest timeline that it has replayed. For a primary, it is
+    ``seen`` unchanged.
 
     Raises psycopg.Error.
     """
-    # The table exists only while a workload runs, and a primary may have been made read-only.
+    # Ignore these errors: the table exists only while a workload runs, and a primary may have been made
+    # read-only.
     with contextlib.suppress(
         psycopg.ProgrammingError, psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.SerializationFailure
     ):

@@ -56,7 +56,7 @@ HELD_LSN: Final = """
 CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), '0/0')
      ELSE pg_current_wal_lsn() END
 """
-"""SQL for how much WAL a server holds. On a standby that is what it has received, which it may replay late."""
+"""SQL for the position up to which a server has WAL. On a standby, this includes WAL that is not replayed yet."""
 
 RECEIVED: Final = f"SELECT ({TIMELINE})::int, ({HELD_LSN})::text"
 
@@ -64,7 +64,10 @@ COMMIT_SETTING: Final = (
     "SELECT setting FROM pg_file_settings WHERE name = 'synchronous_commit' AND applied "
     "ORDER BY seqno DESC LIMIT 1"
 )
-"""SQL for synchronous_commit in the configuration files. Outlast's own sessions override the session value."""
+"""SQL for synchronous_commit in the configuration files.
+
+The session's value would be misleading, because Outlast's own sessions override it.
+"""
 
 STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
 SYSTEM_ID: Final = "SELECT system_identifier::text FROM pg_control_system()"
@@ -168,16 +171,15 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
         psycopg.Error: The work failed.
     """
     task = asyncio.ensure_future(work)
-    # If the caller is cancelled, nobody reads the error, and asyncio would print it.
+    # Retrieve the task's exception. If the caller is cancelled, nothing else does, and asyncio would log it.
     task.add_done_callback(lambda done: done.cancelled() or done.exception())
     try:
         await asyncio.wait({task}, timeout=timeout_s)
         if task.done():
             return task.result()
     finally:
-        if (
-            not task.done()
-        ):  # After a timeout or cancellation, the task must end before the connection is freed.
+        # After a timeout or a cancellation, the task must end before the connection is freed.
+        if not task.done():
             with (
                 contextlib.suppress(OSError, psycopg.Error),
                 socket.socket(fileno=os.dup(connection.fileno())) as end,
@@ -215,8 +217,8 @@ async def standby_views(connection: Connection) -> tuple[StandbyView, ...]:
 async def timeline_starts(connection: Connection, timeline: int) -> tuple[tuple[int, int], ...]:
     """Return (timeline, LSN in bytes at which it branched off) for each timeline up to the given one.
 
-    Read from the timeline's history file; the first timeline starts at 0. Returns () to a user who may not read
-    the server's files. Raises psycopg.Error.
+    The positions come from the timeline's history file, and the first timeline starts at 0. The result is () if
+    the user may not read the server's files. Raises psycopg.Error.
     """
     if timeline <= 1:
         return ((1, 0),)

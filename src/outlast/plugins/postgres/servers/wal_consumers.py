@@ -20,10 +20,16 @@ CASE WHEN EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = w.pid AND a.datid
      ELSE 'silent' END"""
 
 SENDERS: Final = f"(SELECT w.*, {_KIND} AS kind FROM pg_stat_replication w)"
-"""SQL for pg_stat_replication with the column ``kind``: ``standby``, ``hidden`` from this user, or one of CONSUMERS."""
+"""SQL for pg_stat_replication with an added column, ``kind``.
+
+Its value is ``standby``, ``hidden`` if this user cannot see the row's details, or a key of ``CONSUMERS``.
+"""
 
 STANDBYS: Final = f"(SELECT * FROM {SENDERS} AS senders WHERE kind IN ('standby', 'hidden', 'silent'))"
-"""SQL for the rows that are or may be standbys. One that has just connected has not reported a position yet."""
+"""SQL for the rows that are or may be standbys.
+
+It includes ``silent`` clients, because a standby that has just connected has not reported a position yet.
+"""
 
 CONSUMERS: Final[Mapping[str, str]] = {
     "archiver": "a WAL archiver",
@@ -31,4 +37,4 @@ CONSUMERS: Final[Mapping[str, str]] = {
     "logical": "a logical consumer",
     "silent": "a replication client that has not reported a WAL position",
 }
-"""The kinds that are not candidates for a failover."""
+"""A description of each kind of replication client that cannot be promoted in a failover."""
