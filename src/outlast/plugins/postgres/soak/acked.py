@@ -1,7 +1,8 @@
 """Compares the rows on the nodes with the writes acknowledged so far, while the writer is still running.
 
 Each validation reads the new part of the writer's recording. Two hashes are kept for each acknowledged row (17
-bytes per row), so the row count and hash sums that a node computes show whether it has exactly those rows. This
+bytes per row): the *fixed* hash of its immutable columns, and the *state* hash of the columns that an update
+changes. The row count and hash sums that a node computes then show whether the node has exactly those rows. This
 costs O(new ops) plus one sum over all rows.
 
 If the sums differ, the node's rows are fetched and checked by ``RowsAsAcked``, like the final read, in O(ops).
@@ -48,7 +49,7 @@ class Mark:
 
 @dataclass(slots=True)
 class Acked:
-    """The acknowledged rows of one recording.
+    """The rows that the soak's writer has had acknowledged so far, as read from its recording.
 
     Attributes:
         recording: The directory that the writer records to. It may still be growing.
@@ -115,8 +116,8 @@ class Acked:
         """Store the hashes of the operations that were acknowledged since the last call.
 
         Returns:
-            Whether every update found its rows with the expected hashes, and the IDs of the rows that were
-                first acknowledged after ``moment``.
+            A pair: whether every update found its rows with the expected hashes, and the IDs of the rows that
+                were first acknowledged after ``moment``.
         """
         ops, self._batches = read_new(self.recording, self._batches)
         is_chained, late = True, set()

@@ -36,7 +36,7 @@ class Meter:
     _before_s: float = field(default_factory=lambda: own_usage().cpu_s)
 
     async def look(self, load: Load) -> None:
-        """Take a sample, without any worker that cannot be measured. This runs a short command on the client host."""
+        """Take a sample, omitting any worker that cannot be measured. This runs a short command on the client host."""
         own = own_usage()
         used = {TOOL: Usage(own.cpu_s - self._before_s, own.rss_bytes), **await load.usage()}
         self.samples.append(Sample(now_ns(), used))
@@ -48,7 +48,10 @@ class Meter:
 
 @dataclass(frozen=True, slots=True)
 class MemoryFigures:
-    """The resident memory of a group of processes, and its trend in the later samples. None means not measured."""
+    """The resident memory of a group of processes, and its trend over the second half of the samples.
+
+    A field is None if it was not measured.
+    """
 
     first_mib: float | None
     last_mib: float | None
@@ -87,7 +90,8 @@ class CostFigures:
 def cost_figures(samples: list[Sample], start_ns: int, least_s: float = SLOPE_LEAST_S) -> CostFigures:
     """Compute the resource usage of each group of processes from the samples.
 
-    Memory growth is fitted to the second half of the samples. It is None if those span less than ``least_s``.
+    Memory growth is fitted to the second half of the samples. The growth is None if those samples span less than
+    ``least_s``.
     """
     shares: dict[str, float | None] = {}
     memory: dict[str, MemoryFigures] = {}

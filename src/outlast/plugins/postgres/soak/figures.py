@@ -1,4 +1,4 @@
-"""Computes a soak's measurements and pass criteria from its history and from the director's counts."""
+"""Computes a soak's measurements and pass criteria from its history and from the counts of its ``Director``."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ FloatArray = NDArray[np.float64]
 
 @dataclass(frozen=True, slots=True)
 class Counted:
-    """What the director recorded during a soak.
+    """What the ``Director``, which runs the soak, recorded along the way.
 
     Attributes:
         validations: Each validation, with its time in seconds since the start.
@@ -61,7 +61,7 @@ class FailoverFigures:
         to: The node to promote.
         done: Whether the promotion succeeded.
         promoted_s: The time until the new primary was promoted.
-        outage_s: The longest time without an acknowledged write that survived, between the start of this
+        outage_s: The longest time without a write that was acknowledged and not lost, between the start of this
             failover and the start of the next.
         catch_up_s: The time until every node had caught up with the new primary.
         connect_outage_s: The longest time in which new connections failed.
@@ -152,7 +152,8 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
     """Return the figures of each failover, in order. O(failovers × ops)."""
     figures = []
     ends = [fault.started_ns for fault in history.faults[1:]] + [history.end_ns]
-    for fault, end_ns in zip(history.faults, ends, strict=False):  # Without faults, ends is longer.
+    # Not strict: without faults, ``ends`` is the longer list.
+    for fault, end_ns in zip(history.faults, ends, strict=False):
         part = replace(history, faults=(fault,), end_ns=max(end_ns, fault.started_ns + 1))
         gap = longest_gap(part, INSERT) if len(acked(history.ops, INSERT)) else None
         connect_gap = longest_connect_gap(part)
@@ -258,7 +259,8 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             limit=0,
             evidence=tuple(evidence[:EVIDENCE_MAX]),
         ),
-        # Overload can excuse a run that was too short, but not one that the user interrupted.
+        # An interruption gets a finding of its own. A run that was too short can be excused by an overloaded
+        # machine, but a run that the user interrupted must still fail.
         *([Finding("ended_early", Verdict.FAIL, INTERRUPTED)] if counted.ended == INTERRUPTED else []),
     ]
 

@@ -32,7 +32,7 @@ class Diary:
 
     Args:
         folder: The log directory, which is created if necessary.
-        screen: Is called with each log line, to display it.
+        screen: A function that displays each log line.
     """
 
     def __init__(self, folder: Path, nodes: int, screen: Screen) -> None:

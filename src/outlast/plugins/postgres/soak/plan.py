@@ -16,19 +16,27 @@ from outlast.run.checks import validate_checks
 
 NAME: Final = "soak"
 ANY_STANDBY: Final = "one-standby"
-"""The target of each turn on an attached cluster: a switchover to the manager's choice, never a forced promotion."""
+"""The failover target on an attached cluster.
+
+It requests a switchover to a standby that the manager chooses, instead of a forced promotion.
+"""
 DURATION_MIN_S: Final = 60.0
 INTERVAL_MIN_S: Final = 1.0
 FAILOVER_INTERVAL_MIN_S: Final = 5.0
 ALONE_SHARE: Final = 0.4
 ALONE_MAX_S: Final = 60.0
-"""The writer runs without the read load for ``ALONE_SHARE`` of the time before the first failover, up to this limit.
+"""The longest time for which the writer runs without the read load.
+
+Up to this limit, the writer runs alone for ``ALONE_SHARE`` of the time before the first failover.
 
 That period is the baseline for measuring how much the readers slow the writer down.
 """
 
 PACE_A_CLIENT: Final = 5
-"""The multiple of the writer's normal rate that one client can sustain. A higher pace needs more clients."""
+"""The highest pace (a multiple of the writer's normal rate) that one client can sustain.
+
+A higher pace needs more clients.
+"""
 
 _OURS: Final = ("duration", "until", "timeline", "workload", "name")
 """The drill settings that the soak determines itself, and that ``--set`` therefore cannot override."""
@@ -154,7 +162,7 @@ def check_settings(times: SoakTimes, overrides: Sequence[str]) -> None:
 def promotable(spec: ClusterSpec, can_change: bool) -> tuple[str, ...]:
     """Return the nodes in the rotation, in order.
 
-    Read-only nodes are included only if ``can_change``, which means that they can be made eligible for
-    promotion.
+    Read-only nodes are included only if ``can_change`` is true, which means that the manager can make them
+    eligible for promotion.
     """
     return tuple(node.name for node in spec.nodes if can_change or node.role != "read-only")

@@ -1,4 +1,4 @@
-"""Promotes the next node in the rotation. A node that is not eligible for promotion is made eligible for its turn."""
+"""Promotes each node of a soak's rotation in turn. An ineligible node is temporarily made eligible for promotion."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ class Rotation:
     """Rotates the primary of one cluster.
 
     Attributes:
-        say: Logs a message at a level.
-        promoted: Is called with a node's name as soon as it has been promoted.
+        say: A function that logs a message, given the message and its level.
+        promoted: A function that is called with a node's name as soon as it has been promoted.
         borrowed: The nodes that are temporarily eligible for promotion.
     """
 
@@ -67,8 +67,8 @@ class Rotation:
     async def turn(self, target: str, planned_ns: int) -> FaultRecord:
         """Promote ``target``, and wait until every node has caught up with it. Errors are returned in the record.
 
-        If the manager rejects the request, it is sent up to ``TRIES`` times within ``MOVE_S``, because the
-        manager may still be busy with the previous failover.
+        If the manager rejects the request, the request is tried up to ``TRIES`` times in all within ``MOVE_S``,
+        because the manager may still be busy with the previous failover.
         """
         cluster = self.cluster
         assert isinstance(cluster, Switchable)
@@ -78,7 +78,7 @@ class Rotation:
         started = now_ns()
 
         def record(led_ns: int | None, healed: int | None, bit: bool, evidence: str) -> FaultRecord:
-            # The record is dated by the request. The time that the promotion took is a separate figure.
+            # The record's times are those of the request. The promotion's duration is stored as ``promoted_s``.
             led = {} if led_ns is None else {"promoted_s": round(seconds_between(started, led_ns), 3)}
             return FaultRecord(
                 FAULT, (target,), planned_ns, started, started, healed, bit, evidence, {**params, **led}
@@ -122,9 +122,10 @@ class Rotation:
         return target
 
     async def _behind(self) -> str:
-        """Return "" if the cluster is healthy and all nodes have reached the primary's LSN from the start of this call.
+        """Return why the cluster has not caught up, or "" if it has.
 
-        Otherwise, return the reason.
+        The cluster has caught up if it is healthy and every node has reached the LSN that the primary had at the
+        start of this call.
         """
         before = await self.cluster.view()
         if before.missing or before.primary is None:

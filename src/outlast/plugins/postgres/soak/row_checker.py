@@ -47,7 +47,11 @@ class _Known:
 
 @dataclass(frozen=True, slots=True)
 class _Row:
-    """A row in the final read. ``updated_us`` is its update time, or 0 if it was never updated, or -1 if invalid."""
+    """A row in the final read.
+
+    ``updated_us`` is the row's update time in µs since 1970. It is 0 if the row was never updated, and -1 if the
+    row's type or update time is invalid.
+    """
 
     number: int
     fixed: int
@@ -57,7 +61,7 @@ class _Row:
 
 @dataclass(frozen=True, slots=True)
 class RowsAsAcked:
-    """Compares the row hashes in the acknowledgements with those before each update and those in the final read.
+    """Checks that every row has its last acknowledged contents, both just before an update and in the final read.
 
     The anomalies are:
 
@@ -168,7 +172,7 @@ class _Judge:
     Attributes:
         node: The node's name, or the names of all nodes that have these rows.
         possible: The row numbers of the inserts that may have taken effect without being acknowledged.
-        unknown_updates: The number of such updates.
+        unknown_updates: The number of updates that may have taken effect without being acknowledged.
     """
 
     node: str
@@ -190,9 +194,8 @@ class _Judge:
         there: set[int] = set()
         for row_id, row in self.rows.items():
             was = self.known.get(row_id)
-            if (
-                was is None or was.first is None
-            ):  # Its insert was not acknowledged, although an update may have been.
+            # The row's insert was not acknowledged, although an update of the row may have been.
+            if was is None or was.first is None:
                 if row.number not in self.possible:
                     wrong.append(self._say("foreign", row_id, row.number, "was not written by the workload"))
                     continue

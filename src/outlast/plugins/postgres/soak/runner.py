@@ -1,4 +1,7 @@
-"""Runs a soak in the run loop: executes and logs each scheduled step, and gives a verdict even after an early end."""
+"""Runs a soak in the run loop.
+
+It executes and logs each scheduled step, and gives a verdict even after an early end.
+"""
 
 from __future__ import annotations
 
@@ -45,11 +48,17 @@ from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 PREPARE_S: Final = 15.0
-"""How long before its turn an ineligible node is made eligible. This is a little more than a manager's slowest loop."""
+"""How long before its promotion an ineligible node is made eligible.
+
+This is a little longer than the slowest loop of any cluster manager, so that the manager notices in time.
+"""
 
 TICK_S: Final = 1.0
 OBSERVATIONS_A_NODE: Final = 3600
-"""About how many observations of an unchanged node are kept, so that memory does not grow with the duration."""
+"""The approximate number of observations that are kept for a node whose state does not change.
+
+The limit keeps memory use from growing with the soak's duration.
+"""
 
 OVERRUN_MAX_S: Final = 60.0
 """How long after the planned end a step may still start, if a slow recovery delayed it."""
@@ -120,7 +129,8 @@ class Director(RunDriver):
         is_guarded = isinstance(cluster, GuardsFaults)
         self._targets = (ANY_STANDBY,) * len(targets) if is_guarded else targets
         drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
-        # A drill's failover refuses a read-only node, but the rotation makes that node eligible for its turn.
+        # Validate the timeline only on a cluster that restricts faults. The validation rejects a failover to a
+        # read-only node, but the rotation makes such a node eligible before it promotes it.
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster, check_timeline=is_guarded)
         if isinstance(cluster, ConfinesLoad):
             await cluster.prepare_load()  # Report a missing privilege as an error, not as a failed soak.
@@ -138,11 +148,11 @@ class Director(RunDriver):
         return self._faults
 
     def watching(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Provide the operator for a system without a manager."""
+        """Return a context in which Outlast acts as the operator, if the system has no cluster manager."""
         return operator(self._cluster, self._diary.line)
 
     async def start_load(self) -> int:
-        """Start the writer. The readers come later."""
+        """Start the writer, and return its start time. The readers start later, as a scheduled step."""
         self._diary.line("Starting write workload...")
         writer, _reader = self._subject.prepared.drill.workloads()
         route = self._subject.prepared.drill.route or self._cluster.spec.client_route or DEFAULT_ROUTE
@@ -201,9 +211,8 @@ class Director(RunDriver):
 
     async def _do(self, due: _Due, reader: WorkloadSpec) -> None:
         if due.kind == "prepare":
-            with contextlib.suppress(
-                ClusterError
-            ):  # This is retried at the node's turn, and an error is reported then.
+            # Ignore an error here. The step is retried when the node is promoted, and any error is reported then.
+            with contextlib.suppress(ClusterError):
                 await self._rotation.prepare(due.target)
         elif due.kind == "readers":
             await self._subject.load.start((reader,))
@@ -237,7 +246,7 @@ class Director(RunDriver):
     async def _last_look(self) -> None:
         """Validate once more after the writes have stopped, and report the result only if there is a problem.
 
-        The final read detects the same problems, but it cannot identify the rows on a damaged page.
+        The final read detects the same problems, but cannot identify the rows on a damaged page.
         """
         at_s = self._elapsed_s()
         try:
@@ -341,7 +350,7 @@ class Director(RunDriver):
         return figures.criteria(counted, history.faults), {"soak": self._figures.to_document()}
 
     def _last_primary(self, history: History) -> str | None:
-        """Return the primary at the final read, or else at the last validation that found one."""
+        """Return the primary at the final read, or else at the last validation that found a primary."""
         if history.final is not None:
             return history.final.primary
         return next((look.primary for _, look in reversed(self._looks) if look.primary is not None), None)

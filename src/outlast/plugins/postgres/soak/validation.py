@@ -139,14 +139,20 @@ def not_healthy(view: ClusterView, names: Iterable[str]) -> tuple[str, ...]:
 
 @dataclass(slots=True)
 class Validator:
-    """Validates the nodes of one cluster, over persistent connections. ``acked`` tracks the acknowledged writes."""
+    """Compares the rows on the nodes of one cluster, over persistent connections.
+
+    ``acked`` tracks the acknowledged writes.
+    """
 
     cluster: Cluster
     acked: Acked
     _connections: dict[str, Connection] = field(default_factory=dict)
 
     async def look(self) -> Validation:
-        """Validate the nodes, with up to ``TRIES`` attempts before a problem is reported. Queries have timeouts."""
+        """Validate the nodes, and make up to ``TRIES`` attempts before reporting a problem.
+
+        Every query has a timeout.
+        """
         validation = await self._look()
         for _ in range(TRIES - 1):
             if validation.ok:
@@ -203,7 +209,9 @@ class Validator:
     async def _not_as_acked(
         self, primary: str, nodes: Mapping[str, Counts | None], moment: Mark
     ) -> tuple[list[str], list[str]]:
-        """Compare the primary's rows with the acknowledged writes, or another node's if the primary did not respond.
+        """Compare the primary's rows with the acknowledged writes.
+
+        If the primary did not respond, another node's rows are compared instead.
 
         Returns:
             The differences, which apply to all nodes with the same counts, and the errors that prevented the
@@ -243,7 +251,7 @@ class Validator:
     async def _different(
         self, primary: str, nodes: Mapping[str, Counts | None], place: Mapping[str, int]
     ) -> list[str]:
-        """Describe the rows in which nodes differ from the most common contents."""
+        """Describe the rows in which a node differs from the contents that the largest number of nodes have."""
         held = [counts for counts in nodes.values() if counts is not None]
         if len(set(held)) < 2:
             return []
@@ -261,7 +269,7 @@ class Validator:
         return said
 
     async def _left_behind(self, name: str, primary: str, place: Mapping[str, int]) -> list[str]:
-        """Describe the rows in which a lagging node differs from the primary, up to the node's own marks."""
+        """Describe the rows in which a lagging node differs from the primary, among the rows that it has replayed."""
         try:
             ((newest, updated, _),) = await self._ask(name, _OWN_MARKS)
             upto = {
@@ -337,7 +345,10 @@ class Validator:
 
 
 def _at(query: str, place: Mapping[str, int]) -> str:
-    """Substitute the marks into a query. ``str.format`` would fail on the braces in a regular expression."""
+    """Substitute values for a query's ``{name}`` placeholders.
+
+    ``str.format`` would fail on the braces in the query's regular expression.
+    """
     for name, value in place.items():
         query = query.replace(f"{{{name}}}", str(value))
     return query
