@@ -43,7 +43,7 @@ class _Seen:
         done: The monotonic completion time in ns, and the duration in seconds, of each committed transaction.
         acked: The number that each committed transaction inserted.
         dropped: How many transactions were interrupted.
-        unsure: How many of those were interrupted during COMMIT.
+        unsure: How many transactions were interrupted during COMMIT.
         refused: How many connection attempts failed.
         longest_s: The longest time that a client waited for its next commit.
     """

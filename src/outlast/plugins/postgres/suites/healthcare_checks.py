@@ -35,7 +35,7 @@ ACTION: Final = "controlled_failover_test"
 LOADED: Final = "outlast_load_test"
 
 EXPECTED_ERRORS: Final = re.compile(
-    "read-only transaction"  # A client connected to a standby.
+    "read-only transaction"  # A client tried to write on a standby.
     "|during recovery|recovery is in progress"
     "|canceling statement|terminating connection|terminating walreceiver"
     "|requested (starting point|WAL segment)"  # A standby requested WAL that does not exist yet, and retries.

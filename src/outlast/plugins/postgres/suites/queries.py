@@ -32,7 +32,7 @@ STATEMENT_TIMEOUT_S: Final = 15.0
 LOOK_TIMEOUT_S: Final = 1.0
 POLL_S: Final = 0.05
 FAILOVER_S_MAX: Final = 30.0
-"""The longest that a failover may take."""
+"""The longest that a failover may take, except on a system that is known to fail over slowly."""
 Row = tuple[Any, ...]
 
 
@@ -59,7 +59,7 @@ async def ask_above(stage: Stage, node: str, query: str, *params: object) -> lis
 
 
 async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object]]) -> None:
-    """Run statements on a node one by one as an application would, each waiting for any synchronous standbys.
+    """Run statements on a node one by one, as an application would. Each commit waits for any synchronous standbys.
 
     Raises ClusterError with the server's message. That includes a timeout during the wait for a standby, which
     the server reports as a success with a warning that the transaction is committed only locally.
@@ -152,7 +152,8 @@ def failover_finding(stage: Stage, took_s: float, summary: str, *, is_abrupt: bo
     The limit is 30 s. A system that is known to fail over slowly may take as long as its timeouts add up to.
 
     Args:
-        is_abrupt: Whether the manager had to detect the primary's loss. After a clean stop, it waits for no timeout.
+        is_abrupt: Whether the manager had to detect the primary's loss. After a clean stop, the manager does not
+            wait for a timeout.
     """
     spec, model = stage.cluster.spec, stage.cluster.model
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX

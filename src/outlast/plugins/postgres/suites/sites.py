@@ -31,7 +31,10 @@ DELAYS_MS: Final = (10, 25, 50)
 """Typical one-way latencies across a region, a continent and an ocean."""
 COMMITS: Final = 31
 READS: Final = 4
-"""The number of consecutive reads, each on a new connection, so that a round-robin proxy uses every standby."""
+"""The number of consecutive reads that a test makes.
+
+Each read uses a new connection, and there are enough for a round-robin proxy to use every standby.
+"""
 _A, _B, _C = "pg-node-1", "pg-node-2", "pg-node-3"
 
 
