@@ -1,4 +1,4 @@
-"""The text in which a history stores the steps of a transaction."""
+"""Serializes the steps of a transaction as the text that a history stores."""
 
 from __future__ import annotations
 

@@ -36,7 +36,10 @@ class AppendWorkload(SqlWorkload):
     )
 
     def _statement_with(self, params: Mapping[str, Any]) -> str:
-        """Add the WAL as a logical message, so that the table stays small."""
+        """Return the insert statement, which also generates ``wal_bytes`` of extra WAL if that parameter is set.
+
+        The extra WAL is a logical decoding message, so that the table stays small.
+        """
         if not (wal_bytes := params.get("wal_bytes")):
             return self.statement
         message = f"pg_logical_emit_message(true, 'outlast', repeat('x', {wal_bytes:d}))"

@@ -1,6 +1,6 @@
 """The base class of workloads that send SQL.
 
-Worker processes import this module, so the methods that only the runner calls import their code when they are called.
+Worker processes import this module, so the methods that only the main process needs use late imports.
 """
 
 from __future__ import annotations
@@ -23,38 +23,42 @@ if TYPE_CHECKING:
 READERS: Final = small_int(
     "readers", 0, "number of additional read-only clients, which may connect to any node"
 )
-"""A workload that declares this parameter gets additional read-only clients."""
+"""The ``readers`` parameter. A workload that declares it can have additional read-only clients."""
 
 
 class SqlWorkload(Workload):
     """A workload whose clients connect to PostgreSQL with libpq.
 
-    Each op is either ``statement``, in one round trip and a transaction of its own, or a ``Txn`` of ``TxnStep``s.
+    If ``statement`` is set, each operation runs that statement in one round trip and in its own transaction.
+    Otherwise, each operation is a ``Txn`` that consists of ``TxnStep`` statements.
     """
 
     setup: ClassVar[tuple[str, ...]] = ()
     """Statements that run in order on the primary before the load. They remove the data of an earlier run."""
     statement: ClassVar[str] = ""
-    """The SQL of each operation, or "" for transactions. Its first two result columns are ``SERVED_BY``."""
+    """The SQL of each operation, or "" if the operations are multi-statement transactions.
+
+    The statement's first two result columns are ``SERVED_BY``, or ``READ_BY`` for a read.
+    """
     tables: ClassVar[tuple[str, ...]] = ()
     """The tables that replicas must agree on."""
     values_sql: ClassVar[str] = ""
-    """The final read: a query of one bigint column, sorted, without nulls. Empty if there is none."""
+    """The query for the final read, or "" if there is none. It returns one sorted bigint column without nulls."""
     names_timelines: ClassVar[bool] = True
     _uses_libpq = True
     _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast.plugins.postgres.clients.sql_worker")
 
     @property
     def is_read_back(self) -> bool:
-        """Whether the final read lists the values that it wrote, so that ``acked_lost`` can be judged."""
+        """Whether the final read lists the values that the workload wrote, so that ``acked_lost`` can be checked."""
         return bool(self.values_sql)
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
-        """Return why its clients cannot honour a stated timeout, or "" if they can."""
+        """Return why the workload's clients cannot honour a configured timeout, or "" if they can."""
         return ""
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
-        """Raise UnavailableError if it cannot run on PostgreSQL servers that are configured like this."""
+        """Raise UnavailableError if the workload cannot run on a PostgreSQL cluster with this spec."""
 
     def _ignores_level(self) -> bool:
         return bool(self.statement) or self.is_kit
@@ -66,7 +70,7 @@ class SqlWorkload(Workload):
                 raise ConfigError(f"cannot be set: {reason}", key=f"workload.{self.name}.timeouts.{name}")
 
     def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
-        """Raise UnavailableError for a system without PostgreSQL servers, then ask ``check_cluster``."""
+        """Raise UnavailableError for a system without PostgreSQL servers, then call ``check_cluster``."""
         from outlast.plugins.postgres.clients.sql_load import check_servers
 
         check_servers(self, spec)
@@ -124,7 +128,7 @@ class SqlWorkload(Workload):
         ).read()
 
     def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
-        """Return the settings of its libpq connections."""
+        """Return the settings of the workload's libpq connections."""
         from outlast.plugins.postgres.clients.defaults import rendered_on_route
 
         return [rendered_on_route(cluster, spec, route)]

@@ -3,7 +3,8 @@
     outlast drill primary-partition -- python my_load.py
     workload: {command: {argv: [python, my_load.py]}}
 
-Its commits are read from the servers, so it needs no changes. See docs/guides/test-your-application.md.
+Outlast reads the program's commits from the servers, so the program needs no changes. See
+docs/guides/test-your-application.md.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class CommandWorkload(ApplicationWorkload):
-    """Runs any program."""
+    """The workload that runs the user's own program."""
 
     name: ClassVar[str] = "command"
     _example = "{argv: [python3, app.py]}"
@@ -38,7 +39,7 @@ class CommandWorkload(ApplicationWorkload):
     unjudged_limits: ClassVar[tuple[str, ...]] = ()
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
-        """Return the program and its arguments. Raises ConfigError when there is none."""
+        """Return the program and its arguments. Raises ConfigError if no program is configured."""
         argv = self._settings(given).argv
         if not argv:
             raise ConfigError(
@@ -49,7 +50,7 @@ class CommandWorkload(ApplicationWorkload):
         return tuple(argv)
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Also raise ConfigError for multiple clients.
+        """Validate the settings as the base class does, and also raise ConfigError for multiple clients.
 
         The default number of clients is accepted, because it is indistinguishable from an unset value.
         """
@@ -86,7 +87,7 @@ class CommandWorkload(ApplicationWorkload):
         return make_conninfo("", **given)
 
     def heard(self, line: str) -> Outcome | None:
-        """Return the outcome of a line such as ``ok``, ``ok 3 ms`` or ``error: timeout``; None for any other."""
+        """Return the outcome of a line such as ``ok``, ``ok 3 ms`` or ``error: timeout``; None for other lines."""
         if re.match(r"\s*(ok(\s|$)|OK\s*\d*$)", line):
             return Outcome.OK
         return Outcome.FAIL if re.match(r"\s*(error\b|ERROR$)", line) else None

@@ -58,7 +58,7 @@ class HealthcareWorkload(SqlWorkload):
         "JOIN appointments AS a ON a.chief_complaint = l.context->>'number' "
         f"WHERE l.action = '{ACTION}' AND a.appointment_type = '{TYPE}' ORDER BY 1"
     )
-    """A number is read back only if both of its rows exist, so a partial transaction counts as lost."""
+    """The final read returns a number only if both of its rows exist, so a partial transaction counts as lost."""
 
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("reads_percent", 50, "percentage of operations that are reads", maximum=100),

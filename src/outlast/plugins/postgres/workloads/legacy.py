@@ -49,7 +49,7 @@ class ProgramKit(Protocol):
 
 
 def adapted_workload(old: Any) -> Workload:
-    """Return an instance of the base class that suits an old workload, with that workload's attributes and methods."""
+    """Wrap an old-style workload: copy its attributes and methods onto an instance of the matching base class."""
     bases = {Routed: RoutedWorkload, OwnProgram: ProgramWorkload, Consumed: ConsumedWorkload}
     new: Workload = next((base for shape, base in bases.items() if isinstance(old, shape)), SqlWorkload)()
     inherited = {name for name in dir(Workload) if getattr(type(old), name, None) is getattr(Workload, name)}

@@ -5,7 +5,7 @@ stay short. The clock determines the active keys, so all clients agree on them w
 their speed.
 
 A transaction writes its keys in ascending order. This avoids deadlocks, each of which would take a second to
-detect. It hides no anomalies, because those arise from what is read.
+detect. The ordering hides no anomalies, because anomalies arise from what is read.
 """
 
 from __future__ import annotations

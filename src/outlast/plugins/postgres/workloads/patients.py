@@ -29,7 +29,10 @@ _SETUP: Final = (
 
 @dataclass(frozen=True, slots=True)
 class PatientsWorkload(SqlWorkload):
-    """Inserts one patient per operation. The record number contains the operation's number, to identify lost rows."""
+    """Inserts one patient per operation.
+
+    The medical record number contains the operation's number, so that lost rows can be identified.
+    """
 
     name: ClassVar[str] = "patients"
     _about = "inserts one patient at a time into the healthcare dataset."
@@ -45,7 +48,7 @@ class PatientsWorkload(SqlWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
-        """Return patients numbered process << 40, process << 40 | 1, …"""
+        """Return inserts of patients numbered ``process << 40``, ``process << 40 | 1``, and so on."""
         return numbered_invocations(process)
 
 

@@ -1,7 +1,8 @@
 """Workload ``pgbench``: runs your pgbench scripts, or pgbench's TPC-B-like transactions, through the route.
 
-pgbench ends when it loses its connections, so it is started again until the time is over. Its commits are read from the
-servers. The built-in script gets tables with 100,000 accounts. https://www.postgresql.org/docs/current/pgbench.html
+pgbench exits when it loses its connections, so it is restarted until the workload ends. Outlast reads pgbench's
+commits from the servers. The built-in script gets tables with 100,000 accounts.
+https://www.postgresql.org/docs/current/pgbench.html
 """
 
 from __future__ import annotations
@@ -44,7 +45,10 @@ _UNLESS_LOADED: Final = (
     f"DO $$ BEGIN IF to_regclass('pgbench_accounts') IS NULL THEN {'; '.join(_TABLES)}; END IF; END $$"
 )
 _KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=1"
-"""Without keepalives, a client that waits for a reply never notices that its server has lost power."""
+"""The TCP keepalive options for pgbench's connections.
+
+Without keepalives, a client that waits for a reply never notices that its server has lost power.
+"""
 
 
 def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
@@ -70,7 +74,7 @@ def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
 
 @dataclass(frozen=True, slots=True)
 class PgbenchWorkload(ApplicationWorkload):
-    """Runs pgbench."""
+    """The workload that runs pgbench, with the user's scripts or the built-in one."""
 
     name: ClassVar[str] = "pgbench"
     tables: ClassVar[tuple[str, ...]] = (
@@ -85,7 +89,7 @@ class PgbenchWorkload(ApplicationWorkload):
     takes_rate: ClassVar[bool] = True
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Also raise ConfigError for a rate that is too low to measure downtime."""
+        """Validate the settings as the base class does, and also reject a rate that is too low to measure downtime."""
         ApplicationWorkload.check_settings(self, spec)
         if spec.rate_per_s is not None and spec.rate_per_s < _RATE_PER_S_MIN:
             raise ConfigError(
@@ -105,7 +109,7 @@ class PgbenchWorkload(ApplicationWorkload):
             )
 
     async def set_up(self, context: LoadContext) -> None:
-        """Do nothing: ``configs`` knows whether the scripts need pgbench's tables."""
+        """Do nothing. ``configs`` creates pgbench's tables instead, because only it knows whether they are needed."""
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
@@ -124,9 +128,8 @@ class PgbenchWorkload(ApplicationWorkload):
         argv = [*config.argv, *(("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ())]
         for number, (name, text, weight) in enumerate(scripts):
             argv += ["-f", f"{await context.host.put(f'pgbench/{number}/{name}', text)}@{weight}"]
-        if timeout := re.search(
-            r"\btcp_user_timeout=[1-9]\d*", config.dsn
-        ):  # libpq has no environment variables for these options.
+        # Pass these options as an argument, because libpq has no environment variables for them.
+        if timeout := re.search(r"\btcp_user_timeout=[1-9]\d*", config.dsn):
             argv.append(f"{timeout[0]} {_KEEPALIVES}")
             config = replace(config, dsn=f"{config.dsn} {_KEEPALIVES}")
         return [replace(config, argv=tuple(argv))]

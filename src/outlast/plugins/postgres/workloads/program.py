@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from outlast.config import WorkloadSpec
 
 _LIBPQ_CONNECT_LEAST_S: Final = 2
-"""libpq before version 17 raises a shorter connect_timeout to this."""
+"""The shortest connect_timeout that libpq honours before version 17. A shorter value is rounded up to this."""
 
 
 class ProgramWorkload(SqlWorkload):
@@ -30,7 +30,7 @@ class ProgramWorkload(SqlWorkload):
     restarts: ClassVar[bool] = False
     """Whether the program is started again if it ends before the load does."""
     takes_rate: ClassVar[bool] = False
-    """Whether it passes ``rate`` on to the program."""
+    """Whether the workload passes its ``rate`` setting on to the program."""
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the program and its arguments from the drill's settings. Raises ConfigError."""
@@ -45,12 +45,15 @@ class ProgramWorkload(SqlWorkload):
         yield from ()
 
     def resolve(self, given: Mapping[str, object]) -> dict[str, Any]:
-        """Check the settings, which reach the program as arguments rather than as parameters."""
+        """Validate the settings, and return no parameters, because the settings reach the program as arguments."""
         self.argv(given, 1)
         return {}
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Also raise ConfigError for a rate or pinned clients, which would not reach the program."""
+        """Validate the settings as the base class does, and also reject a rate or pinned clients.
+
+        A rate is accepted only if ``takes_rate`` is set. Pinned clients cannot be passed on to a program.
+        """
         super().check_settings(spec)
         if spec.rate_per_s is not None and not self.takes_rate:
             raise ConfigError(

@@ -71,7 +71,10 @@ def _read(answers: Answers) -> int | str:
 
 
 def _cas(key: int, expected: int, new: int) -> Invocation:
-    """Return a compare-and-set. If it finds a different value, it completes with the value ``[expected]``."""
+    """Return a compare-and-set operation.
+
+    If the register does not hold the expected value, the operation completes with the value ``[expected]``.
+    """
 
     def told(answers: Answers) -> str | None:
         return f"[{expected}]" if answers[0] is None else None

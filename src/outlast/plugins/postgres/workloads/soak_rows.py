@@ -9,17 +9,20 @@ BATCH_ROWS: Final = 10
 INSERT: Final = "soak-writer"
 """The function name of an insert.
 
-Its value is the row's number, and its payload is ``[id, fixed hash, state hash]``.
+An insert's value is the row's number, and its payload is ``[id, fixed hash, state hash]``.
 """
 
 UPDATE: Final = "soak-update"
-"""The function name of an update. Its payload is ``[[id, number, fixed hash, old state hash, new state hash], …]``."""
+"""The function name of an update.
+
+An update's payload is ``[[id, number, fixed hash, old state hash, new state hash], …]``.
+"""
 
 UPDATE_ROWS: Final = 5
 """The maximum number of rows that one update changes."""
 
 ROWS: Final = "/rows"
-"""For a workload that is checked row by row, the final read stores the rows under its name plus this suffix."""
+"""The suffix that, after a workload's name, forms the key of that workload's full rows in the final read."""
 
 ROW_FIELDS: Final = ("id", "number", "fixed", "state", "updated_us")
 """The fields of each row in the final read, which stores them in one flat array.

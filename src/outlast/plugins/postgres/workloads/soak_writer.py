@@ -105,14 +105,18 @@ class SoakWriterWorkload(SqlWorkload):
     row_name = staticmethod(row_name)
 
     def due_s(self, number: int) -> float:
-        """Return when an operation is due. A batch's inserts are due together, and an update with the fifth batch."""
+        """Return when an operation is due, in seconds since the start.
+
+        All inserts of a batch are due at the same time. An update is due together with every fifth batch.
+        """
         cycle, place = divmod(number, _CYCLE_OPS)
         return (cycle * BATCHES_PER_UPDATE + min(place // BATCH_ROWS, BATCHES_PER_UPDATE - 1)) * BATCH_S
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield inserts and updates.
 
-        The clients take turns with batches, and unsent operations get separate numbers.
+        The batches are assigned to the clients in round-robin order. The extra process that records unsent
+        operations uses a separate range of numbers.
         """
         turn = process - options.first_process
         batch = turn + 1

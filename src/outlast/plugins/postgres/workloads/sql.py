@@ -15,10 +15,10 @@ SERVED_BY: Final = (
 )
 """SQL for two result columns that give the WAL position, the timeline and the node that served a write.
 
-Every statement requests them. On a direct connection, it would be enough to ask once, at the first write: only
-a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (It has to be a write,
-because a connection to a standby survives the standby's promotion.) However, a pooler or load balancer can move
-a connection to another server without the client noticing.
+Every write statement requests these columns. On a direct connection, it would be enough to ask once, at the first
+write: only a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (It has to
+be a write, because a connection to a standby survives the standby's promotion.) However, a pooler or load
+balancer can move a connection to another server without the client noticing.
 
 The columns cost about a microsecond. ``outlast.node`` is a parameter that each server is given, and the first
 eight digits of the WAL file name are the timeline that this server is writing to. ``pg_control_checkpoint()``
@@ -46,7 +46,8 @@ reveal its timeline to an ordinary user.
 PLAIN_READ_BY: Final = f"NULL::pg_lsn, '00000000' || {_NODE}"
 """``READ_BY`` without the position and the timeline, for a read that a proxy must route like the application's.
 
-The functions that return those are volatile, and Pgpool-II sends a query with a volatile function to the primary.
+The functions that return the position and the timeline are volatile, and Pgpool-II sends a query with a volatile
+function to the primary.
 """
 
 
@@ -55,7 +56,7 @@ class TxnStep(NamedTuple):
 
     Attributes:
         sql: The statement. Its first two result columns are ``SERVED_BY`` or ``READ_BY``, and an optional third
-            column is the value that it read.
+            column is the value that the statement read.
         params: The statement's parameters, as text.
         needed: Whether the statement must return a row. If it returns none, the transaction is aborted and
             recorded as failed.
@@ -68,7 +69,7 @@ class TxnStep(NamedTuple):
 
 @runtime_checkable
 class SendsSql(Protocol):
-    """The statements of a workload, which ``SqlWorkload`` describes."""
+    """A workload that sends SQL. ``SqlWorkload`` documents these attributes."""
 
     name: ClassVar[str]
     setup: ClassVar[tuple[str, ...]]
@@ -117,5 +118,5 @@ class OnReadOnly(Protocol):
 
     @property
     def pinned_to_read_only(self) -> bool:
-        """Always True."""
+        """A marker that identifies this protocol. It is always True."""
         ...

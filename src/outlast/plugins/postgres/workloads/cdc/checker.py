@@ -1,8 +1,8 @@
-"""Checks that a CDC consumer receives every acknowledged row in the table exactly once, in order, and no other rows.
+"""Checks that a CDC consumer receives each acknowledged table row exactly once and in order, and no phantom rows.
 
-The checker compares the consumer's recorded events with the acknowledged writes and the final read. A row is
-out of order if it arrives after a row whose insert began after its own acknowledgement. The cause of a missed
-or duplicated row is inferred from the slot's and the consumer's positions at the start of each streaming
+The checker compares the consumer's recorded events with the acknowledged writes and the final read. A row is out
+of order if it was acknowledged before another row's insert began, but arrives after that other row. The cause of
+a missed or duplicated row is inferred from the slot's and the consumer's positions at the start of each streaming
 session. The comparison takes O(n log n) for n rows, and explaining a missed row takes O(sessions).
 """
 
@@ -46,7 +46,7 @@ class _WrongRow:
 
 @dataclass(frozen=True, slots=True)
 class ChangeStream:
-    """Compares what the consumer of the workload ``cdc`` received with the acknowledgements and the final read."""
+    """Checks the rows that the ``cdc`` workload's consumer received against the acknowledgements and the final read."""
 
     name: ClassVar[str] = "change_stream"
 
@@ -94,7 +94,7 @@ class ChangeStream:
             limit=0,
             anomalies=dict(Counter(row.anomaly for row in wrong)),
             evidence=evidence,
-            omitted=0,  # each piece of evidence covers all rows of its kind
+            omitted=0,  # Nothing is omitted: each piece of evidence covers all rows of its kind.
         )
 
 
@@ -140,15 +140,15 @@ class _Received:
         self.session_of.setdefault(row.value, number)
 
     def _overtaken_at(self, value: int) -> int:
-        """Return the index of the first arrival whose insert began after this row was acknowledged.
+        """Return the index of the first received row whose insert began after the row ``value`` was acknowledged.
 
-        Transactions are streamed in commit order, so this row should have arrived before that one. If there is
-        no such arrival, return the number of arrivals.
+        Transactions are streamed in commit order, so the row ``value`` should have arrived before that row. If no
+        such row was received, return the number of received rows.
         """
         return bisect_right(self._newest, int(self._ops.complete_pos[self.op_of[value]]))
 
     def reordered(self) -> Iterator[_WrongRow]:
-        """Yield the acknowledged rows that arrived after a later one."""
+        """Yield the acknowledged rows that arrived after a row that was committed later."""
         for place, value in enumerate(self._arrived):
             if value in self._due and (at := self._overtaken_at(value)) < place:
                 why = f"row {value} arrived after row {self._arrived[at]}, although it was committed first"

@@ -35,7 +35,10 @@ _XLOG_HEADER_BYTES: Final = 25
 
 
 class PgoutputDecoder:
-    """Decodes the messages of one stream into rows. All rows before ``safe_lsn`` have been returned."""
+    """Decodes the pgoutput messages of one replication stream into rows.
+
+    ``safe_lsn`` is the position up to which all rows have been returned, and which is therefore safe to confirm.
+    """
 
     def __init__(self) -> None:
         self.safe_lsn = 0

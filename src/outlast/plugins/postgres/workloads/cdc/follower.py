@@ -28,7 +28,10 @@ SILENCE_MAX_S: Final = 15.0
 THE_SLOT: Final = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
 _SLOT_LSN: Final = f"SELECT confirmed_flush_lsn {THE_SLOT}"
 _MARK: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
-"""SQL for an LSN after all earlier commits. Its own commit flushes the WAL, so that decoding can reach that LSN."""
+"""SQL that returns an LSN after all earlier commits.
+
+The statement's own commit flushes the WAL, so that logical decoding can reach that LSN.
+"""
 
 Session = psycopg.Connection[Any]
 
@@ -91,7 +94,7 @@ class CdcFollower(ABC):
         )
 
     def _end_lsn(self, primary: Session) -> int:
-        """Return a position after every commit on a primary so far."""
+        """Return an LSN that is after every commit that the primary has made so far."""
         with self._connect(host=primary.info.host, port=primary.info.port) as connection:
             return _lsn(connection, _MARK)
 

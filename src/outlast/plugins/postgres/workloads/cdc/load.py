@@ -61,8 +61,8 @@ class CdcLoad:
         Raises ClusterError or HarnessError.
         """
         cluster, host = self._cluster, self._host
-        # The manager restarts each standby to copy the slot. Wait for that, so that it does not affect the
-        # drill.
+        # The manager restarts each standby to copy the slot. Wait for those restarts, so that they do not affect
+        # the drill.
         if self._is_permanent:
             await wait_for(
                 self._without_slot, COPY_TIMEOUT_S, f"{cluster.spec.system.title()} to copy the slot {SLOT}"
@@ -89,7 +89,7 @@ class CdcLoad:
     async def stop(self) -> None:
         """Give the consumer a limited time to catch up, then stop it.
 
-        Unless the manager maintains the slot, it is dropped so that it does not retain WAL.
+        The slot is then dropped so that it does not retain WAL, unless the manager maintains it.
         """
         process, self._process = self._process, None
         if process is None:
@@ -136,7 +136,9 @@ class CdcLoad:
         return node.role != "read-only" and node.priority != 0
 
     async def _not_synced(self) -> str:
-        """Advance slot synchronization, and return why a candidate has no persistent copy of the slot yet, or "".
+        """Advance slot synchronization, and return why it is incomplete, or "" if it is complete.
+
+        It is complete when every node that may be promoted has a persistent copy of the slot.
 
         A synchronized slot is temporary, and would be lost in a promotion, until the primary's slot has
         advanced past a snapshot that the standby has.

@@ -1,7 +1,7 @@
 """The ``cdc`` workload's consumer that uses a PostgreSQL logical subscriber.
 
-PostgreSQL's own apply worker receives the changes, and this program acts as its operator. When the primary
-fails, it disables the subscription, and later points it at the new primary, as "Logical Replication Failover"
+PostgreSQL's own apply worker receives the changes, and this program acts as its operator. When the primary fails,
+the program disables the subscription, and later points it at the new primary, as "Logical Replication Failover"
 in the manual describes. It records the rows in the subscriber's table in order of arrival. It runs as:
 
     python -m outlast.plugins.postgres.workloads.cdc.subscriber CONFIG.json
@@ -35,8 +35,9 @@ from outlast.units import format_lsn, parse_lsn
 from outlast.workloads.config import WorkerConfig
 
 SUBSCRIPTION: Final = "outlast_cdc"
-# The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker.
-# While the worker applies a transaction, its origin is at the end of the previous transaction.
+# The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker. While
+# the worker applies a transaction, its replication origin is at the end of the previous transaction, so a row's
+# commit position is the next row's origin_lsn.
 _TABLE: Final = """
 CREATE TABLE outlast_cdc (
     id bigint, arrival bigserial PRIMARY KEY, origin_lsn pg_lsn DEFAULT pg_replication_origin_session_progress(false)
@@ -108,7 +109,10 @@ class CdcSubscriber(CdcFollower):
         return end_lsn
 
     def _disable(self) -> None:
-        """Stop the apply worker, so that no row of this session arrives during the next. Raises TimeoutError."""
+        """Stop the apply worker, so that no row of this session arrives during the next session.
+
+        Raises TimeoutError.
+        """
         self._server.execute(f"ALTER SUBSCRIPTION {SUBSCRIPTION} DISABLE")
         deadline = time.monotonic() + scaled(SILENCE_MAX_S)
         while self._server.execute(_END_WORKER).fetchall():

@@ -40,7 +40,8 @@ class ConsumedWorkload(SqlWorkload):
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
         """Return the consumer."""
-        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad  # Workers do not need it.
+        # Imported late: workers do not need it.
+        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad
 
         consumer = CdcLoad(context.cluster, context.host, context.folder)
         return Companion(partial(consumer.start, self.consumer(first.params), first), consumer.stop)
@@ -78,7 +79,7 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
         from outlast.plugins.postgres.builds.chosen import postgres_of
-        from outlast.systems.registry import is_external  # Workers do not need these.
+        from outlast.systems.registry import is_external  # Imported late: workers do not need these.
 
         if is_external(spec):
             raise UnavailableError(

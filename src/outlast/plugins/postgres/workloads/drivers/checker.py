@@ -37,7 +37,7 @@ READ_ONLY: Final = "25006"
 WRITABLE_GAP_S: Final = 0.5
 """The cluster counts as writable between two acknowledgements that are at most this far apart."""
 SILENT_S: Final = 3.0
-"""A setup has not recovered if it got no acknowledgement during this period at the end of the workload."""
+"""The period at the end of the workload in which a setup must get an acknowledgement to count as recovered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,17 +46,18 @@ class Score:
 
     Attributes:
         acked: The number of acknowledged orders.
-        outage_s: The longest time without an acknowledged order that survived.
-        delay_s: The longest such time on the writable clock.
-        recovered: Whether it was writing again at the end. See ``SILENT_S``.
+        outage_s: The longest time without an order that was acknowledged and not lost.
+        delay_s: The longest time without such an order, counting only the time in which the cluster was writable
+            (the writable clock).
+        recovered: Whether the setup was writing again at the end. See ``SILENT_S``.
         hung: The number of attempts that took longer than the limit, on the writable clock.
-        read_only_s: The time from its first to its last read-only error, on the writable clock.
+        read_only_s: The time from the setup's first to its last read-only error, on the writable clock.
         errors: The number of failed attempts in each error class.
         lost: The number of orders that were acknowledged but are missing.
         half: The number of orders with one item but not the other.
         doubled: The number of orders that were stored more than once.
-        unasked: The number of orders that were stored more often than the program's attempts can explain.
-            Either the driver retried on its own, or it reported a failure for a write that succeeded.
+        unasked: The number of orders that were stored more often than the program's attempts can explain. Either
+            the driver retried on its own, or it reported a failure for a write that succeeded.
     """
 
     setup: str
@@ -184,9 +185,9 @@ def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[st
 
 @dataclass(frozen=True, slots=True)
 class ExactlyOnce:
-    """Fails if a setup that must survive lost, duplicated or partially wrote an order.
+    """Fails if a setup that affects the verdict lost, duplicated or partially wrote an order.
 
-    See ``must_survive`` for ``named``.
+    ``named`` holds the setups that the drill selects by their full names. See ``must_survive``.
     """
 
     named: tuple[str, ...] = ()
@@ -194,7 +195,10 @@ class ExactlyOnce:
     name: ClassVar[str] = "exactly_once"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Check the orders. The verdict is UNKNOWN without a final read, and INVALID if a setup got no ack."""
+        """Check the orders.
+
+        The verdict is UNKNOWN without a final read, and INVALID if any setup had no order acknowledged.
+        """
         found = scores(history)
         if found is None:
             return no_final_read(self.name)
@@ -208,7 +212,7 @@ class ExactlyOnce:
 
 @dataclass(frozen=True, slots=True)
 class LostOrders:
-    """Limits the number of acknowledged orders that are lost, over all setups that must survive."""
+    """Limits the total number of lost orders over all setups that affect the verdict (see ``must_survive``)."""
 
     limit: int
     named: tuple[str, ...] = ()
@@ -216,7 +220,10 @@ class LostOrders:
     name: ClassVar[str] = "lost_writes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the lost orders. The verdict is UNKNOWN without a final read, and INVALID without any ack."""
+        """Count the lost orders.
+
+        The verdict is UNKNOWN without a final read, and INVALID if no order was acknowledged.
+        """
         found = scores(history)
         if found is None:
             return no_final_read(self.name, self.limit)
@@ -238,7 +245,7 @@ class LostOrders:
 
 
 def missing_orders(history: History) -> Mask:
-    """Return the mask of attempts whose order is missing from the final read, which the history must have."""
+    """Return the mask of attempts whose order is missing from the final read. The history must have a final read."""
     ops, rows = history.ops, final_values(history, DRIVERS)
     assert rows is not None
     return with_function(ops, *(f for f in ops.f_names if f.startswith(PREFIX))) & ~found_in(
@@ -248,7 +255,9 @@ def missing_orders(history: History) -> Mask:
 
 @dataclass(frozen=True, slots=True)
 class EachSetup:
-    """Runs a checker separately for each setup that must survive, so that one cannot hide another's outage.
+    """Runs a checker separately for each setup that affects the verdict (see ``must_survive``).
+
+    Otherwise, one setup's successful writes could hide another setup's outage.
 
     Attributes:
         checker: A checker that was created for the workload ``REQUESTS``.
@@ -263,7 +272,7 @@ class EachSetup:
         return self.checker.name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the combined finding. It is INVALID if none of the setups that ran must survive."""
+        """Return the combined finding. It is INVALID if none of the setups that ran affects the verdict."""
         ran = sorted(f.removeprefix(PREFIX) for f in history.ops.f_names if f.startswith(PREFIX))
         parts = {
             setup: OnRequests(self.checker, Requests((PREFIX + setup,)))
@@ -277,11 +286,13 @@ class EachSetup:
 
 @dataclass(frozen=True, slots=True)
 class Reconnect:
-    """Fails if a setup that must survive was unable to write for more than ``limit_s`` while other clients could.
+    """Fails if a setup could not write for more than ``limit_s`` while other clients could.
+
+    Only the setups that affect the verdict count (see ``must_survive``).
 
     Attributes:
         wanted: The setups that the drill requested. Those that did not run are reported as skipped.
-        named: See ``must_survive``.
+        named: The setups that the drill selects by their full names.
     """
 
     limit_s: float
@@ -291,9 +302,9 @@ class Reconnect:
     name: ClassVar[str] = "reconnect"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Report the longest delay of the setups that must survive, with every score as evidence.
+        """Report the longest delay of the setups that affect the verdict, with every score as evidence.
 
-        The verdict is UNKNOWN if the workload ended before one of them recovered or exceeded the limit.
+        The verdict is UNKNOWN if the workload ended before one of those setups recovered or exceeded the limit.
         """
         found = scores(history, self.limit_s)
         if found is None:

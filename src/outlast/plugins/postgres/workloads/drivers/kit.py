@@ -21,8 +21,8 @@ class Driver:
 
     Attributes:
         sources: The program's files in ``PROGRAMS``, with the main file first.
-        libraries: The jars, Go import paths, npm packages or Python distributions that it needs.
-        install: The command that installs its dependencies.
+        libraries: The jars, Go import paths, npm packages or Python distributions that the program needs.
+        install: The command that installs the program's dependencies.
         settings: The names of the sets of settings that the program supports.
     """
 
@@ -35,7 +35,7 @@ class Driver:
     settings: tuple[str, ...] = ("documented", HARDENED)
 
     def snippets(self) -> dict[str, str]:
-        """Return the source code of each set of settings, as it is marked in the program."""
+        """Return the source code of each set of settings, taken from between the program's begin and end markers."""
         source = (PROGRAMS / self.sources[0]).read_text(encoding="utf-8")
         marked = dict(
             re.findall(r"(?://|#) begin (\w+) settings\n(.*?)\s*(?://|#) end of settings", source, re.S)

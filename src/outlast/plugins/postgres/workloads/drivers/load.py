@@ -30,7 +30,10 @@ The first range is reserved for the user's own program. All IDs fit in a JavaScr
 """
 LOOK_TIMEOUT_S: Final = 10.0
 CLIENTS_MAX: Final = 4
-"""The limit for each setup. With more clients, the kit would exhaust PostgreSQL's default of 100 connections."""
+"""The maximum number of clients for each setup.
+
+With more clients, the kit would exhaust PostgreSQL's default of 100 connections.
+"""
 
 
 async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:
@@ -81,7 +84,10 @@ async def driver_configs(
 
 
 async def _bare_dsn(cluster: Cluster, dsn: str) -> str:
-    """Return the DSN with the primary first and without Outlast's timeouts, because the drivers' own are under test."""
+    """Return the DSN with the primary first and without Outlast's timeouts.
+
+    The timeouts are removed because each driver's own timeouts are under test.
+    """
     given = conninfo_to_dict(dsn)
     hosts, ports = str(given["host"]).split(","), str(given["port"]).split(",")
     primary = (await cluster.view()).primary

@@ -6,10 +6,16 @@ from collections.abc import Collection
 from typing import Final
 
 DRIVERS: Final = "drivers"
-"""The workload's name and its key in the final read. A row is read as ``order * 2 + item - 1``, with item 1 or 2."""
+"""The workload's name, which is also its key in the final read.
+
+The final read encodes each row as ``order * 2 + item - 1``, where ``item`` is 1 or 2.
+"""
 
 PREFIX: Final = "driver-"
-"""An operation's function is this prefix plus the setup's name. It is one attempt to place the order in its value."""
+"""The prefix that, with a setup's name, forms the function name of that setup's operations.
+
+Each operation is one attempt to place an order, and its value is the order's ID.
+"""
 
 OWN: Final = "your-program"
 HARDENED: Final = "hardened"

@@ -12,7 +12,10 @@ from outlast.report.suite_report import CodeCheckReport, SkippedReport, SuiteRep
 
 
 def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> str:
-    """Return the HTML page for the ``drivers`` suite. ``snippets`` holds source code by driver and settings."""
+    """Return the HTML page for the ``drivers`` suite.
+
+    ``snippets`` holds the source code of each set of settings, by driver name and then by settings name.
+    """
     card = scorecard(suite.members)
     drivers = [
         member for member in suite.members if isinstance(member, CodeCheckReport) and member.drill in snippets

@@ -65,7 +65,7 @@ def build(driver: Driver) -> tuple[Toolchain, Path]:
                 (new / name).write_bytes(source)
             if tools.compile:
                 _output(tools.compile, f"compiling {driver.sources[0]}", new)
-            with contextlib.suppress(OSError):  # another process was faster
+            with contextlib.suppress(OSError):  # Another process may have finished the same build first.
                 new.rename(folder)
     return tools, folder
 
@@ -100,7 +100,7 @@ def _go(driver: Driver) -> Toolchain:
     go, debian, (library,) = _program("go"), Path("/usr/share/gocode"), driver.libraries
     roots = [*_paths("GOPATH"), debian]
     found = _first(library, (root / "src" / library for root in roots))
-    version = f"in {found}"  # sources in a GOPATH carry no version
+    version = f"in {found}"  # Sources in a GOPATH carry no version, so show the path.
     if found.is_relative_to(debian):
         with contextlib.suppress(UnavailableError):
             version = _output(("dpkg-query", "-Wf", "${Version}", driver.install.split()[-1]), "dpkg-query")
@@ -109,8 +109,9 @@ def _go(driver: Driver) -> Toolchain:
         "GO111MODULE=off",
         "CGO_ENABLED=0",
         f"GOPATH={os.pathsep.join(map(str, roots))}",
-        # Since 1.20, Go compiles its standard library on first use, which is most of the work. With a lasting
-        # cache it does so once for all programs, and a build that timed out continues where it stopped.
+        # Use a persistent build cache. Since 1.20, Go compiles its standard library on first use, which is most
+        # of the work. With the cache, that happens once for all programs, and a build that timed out continues
+        # where it stopped.
         f"GOCACHE={cache_folder() / 'go-build'}",
     )
     # Go's own version matters too, because database/sql decides when to retry.

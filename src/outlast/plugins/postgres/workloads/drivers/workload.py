@@ -2,7 +2,8 @@
 
     workload: {drivers: {clients: 2, only: [pgx, pgjdbc-hardened], argv: [./my-program]}}
 
-An order is two rows in one transaction. The table accepts duplicates, unless a program asks for its key to be enforced.
+An order is two rows in one transaction. The table accepts duplicates, except among rows whose ``keyed`` column a
+program sets to true.
 """
 
 from __future__ import annotations
@@ -55,8 +56,11 @@ class DriversWorkload(ProgramWorkload):
     first_ack_timeout_s: ClassVar[float] = 90.0
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
-        """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
-        from outlast.systems.registry import is_external  # Workers do not need it.
+        """Raise UnavailableError for a cluster with TLS, or for an attached cluster.
+
+        The programs would ignore the schema and the safety limits that apply on an attached cluster.
+        """
+        from outlast.systems.registry import is_external  # Imported late: workers do not need it.
 
         refuse_tls(self, spec)
         if is_external(spec):
@@ -67,7 +71,7 @@ class DriversWorkload(ProgramWorkload):
             )
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
-        """Return the user's own program, () if there is none. Raises ConfigError for any bad setting."""
+        """Return the user's own program, or () if there is none. Raises ConfigError for any invalid setting."""
         for key in given.keys() - {"only", "argv"}:
             raise ConfigError(
                 "unknown setting for this workload",
@@ -80,7 +84,7 @@ class DriversWorkload(ProgramWorkload):
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker of ``acked_lost``, which counts orders and not rows."""
         from outlast.plugins.postgres.workloads.drivers.checker import (
-            LostOrders,  # Workers do not need it.
+            LostOrders,  # Imported late: workers do not need it.
         )
 
         return LostOrders(terms.count("acked_lost"), named_setups(terms.params))
@@ -105,7 +109,8 @@ class DriversWorkload(ProgramWorkload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Build the programs, and return a worker configuration for each setup."""
-        from outlast.plugins.postgres.clients.own_program import CLIENTS  # Workers do not need these.
+        # Imported late: workers do not need it.
+        from outlast.plugins.postgres.clients.own_program import CLIENTS
         from outlast.plugins.postgres.clients.sql_load import connected
         from outlast.plugins.postgres.workloads.drivers.load import driver_configs
 
