@@ -30,16 +30,17 @@ _REFRESH_NS: Final = NS_PER_S // 4
 
 
 class ActivityWatch:
-    """Observes a program between ``start`` and ``stop``.
+    """Observes a program's activity between ``start`` and ``stop``, to learn its steady state and detect its recovery.
 
     Args:
-        file: The worker appends its samples to this.
-        watch: Shows commits sooner than the servers' counters, and in every database, but skips some under load.
+        file: The file to which the worker appends its process samples.
+        watch: The source of commit times. It sees commits sooner than the servers' counters do, and in every
+            database, but it skips some under load.
 
     Attributes:
-        since_ns: When the program had started to work.
+        since_ns: When the program started to work.
         fault_ns: When the first fault is due.
-        error: Why its connections could not be observed, or "".
+        error: Why the program's connections could not be observed, or "".
     """
 
     def __init__(self, cluster: Cluster, file: Path, watch: CommitWatch, secrets: Sequence[str]) -> None:
@@ -79,14 +80,14 @@ class ActivityWatch:
             await asyncio.sleep(INTERVAL_S)
 
     async def stop(self) -> None:
-        """Stop that."""
+        """Stop sampling the servers and following their logs."""
         await stop_polling(*self._tasks)
 
     def has_rare_work(self, *, needs_writes: bool) -> bool:
-        """Return whether some work has been seen after start-up, but too seldom to know its rhythm.
+        """Return whether some activity was seen after start-up, but too seldom to know how often it recurs.
 
         Args:
-            needs_writes: Whether it also counts as rare that no write has a rhythm yet.
+            needs_writes: If True, also return True while no write is known to recur at a regular interval.
         """
         self._read()
         at_ns, is_known = now_ns(), False
@@ -95,16 +96,18 @@ class ActivityWatch:
             if rhythm and rhythm.is_certain:
                 is_known = is_known or part.kind is PartKind.WRITES
             elif part.times_ns and part.times_ns[-1] > self.since_ns + _START_UP_NS:
-                # The servers publish the reads of start-up late, so other work is awaited only until it is overdue.
+                # The servers report start-up reads late, and those never recur. So activity other than writes is
+                # awaited only until its next occurrence is overdue.
                 due_ns = 2 * part.times_ns[-1] - self.since_ns + _START_UP_NS
                 if part.kind is PartKind.WRITES or at_ns < due_ns:
                     return True
         return needs_writes and not is_known
 
     def last_seen(self) -> list[tuple[int, int]]:
-        """Return when each steady part last worked, and for how long it may then pause.
+        """Return, for each regular activity of the program, when it was last seen and how long it may pause.
 
-        A query that keeps failing has not worked since the fault. Nor has a stuck connection, unless it is newer.
+        A query that keeps failing counts as last seen at the fault. A stuck connection counts as last seen at the
+        fault, or when it was opened if that is later.
         """
         refreshed_ns, steady = self._steady
         if now_ns() > refreshed_ns + _REFRESH_NS:
@@ -118,7 +121,7 @@ class ActivityWatch:
         return [*steady, *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck)]
 
     def recorded(self, fault_ns: int) -> SteadyState:
-        """Return the observations of a run. They leave out the writes, for which the WAL has exact times."""
+        """Return the steady state to store with the run. Writes are omitted, because the WAL has their exact times."""
         self._read()
         rhythms = self._rhythms(fault_ns)
         waits = [*self._waits, *self._open_waits.values()]
@@ -176,7 +179,7 @@ class ActivityWatch:
     def _notified_listeners(self, fault_ns: int) -> Iterator[tuple[int, int, int]]:
         """Yield the samples after the fault in which as many connections were notified as before it.
 
-        The servers do not show a listener that runs another query at once, for example to read what it missed.
+        These samples supplement the server samples, which miss a listener that runs another query right after LISTEN.
         """
         usual = max((count for at_ns, count in self._notified if at_ns < fault_ns), default=0)
         yield from (
@@ -184,7 +187,7 @@ class ActivityWatch:
         )
 
     def _read(self) -> None:
-        """Take in the complete lines that the worker has added."""
+        """Read the complete lines that the worker has appended to the sample file since the last call."""
         if not self._file.exists():
             return
         with self._file.open("rb") as file:
@@ -220,10 +223,12 @@ class ActivityWatch:
 def _counted(
     kind: PartKind, name: str, samples: Sequence[tuple[int, int, int]], fault_ns: int
 ) -> Iterator[ProgramPart]:
-    """Yield the part that consists in having a number of something, unless the program had none before the fault.
+    """Yield a part for a counted resource, such as listeners or locks, with the times at which its count was normal.
+
+    Nothing is yielded if the program did not hold the resource steadily just before the fault.
 
     Args:
-        samples: The time, how many there were for certain, and how many there may have been.
+        samples: Tuples of the sample time, the minimum count and the maximum possible count.
     """
     settled = [certain for at_ns, certain, _ in samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
     if usual := min(settled, default=0):

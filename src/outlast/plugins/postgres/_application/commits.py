@@ -1,7 +1,7 @@
 """Decides for each of a program's commits whether it was acknowledged, when, and whether it survived.
 
-A discarded commit is lost only if it was certainly acknowledged, and harmless only if it certainly was not. Every
-other one is uncertain.
+A discarded commit counts as lost only if it was certainly acknowledged, and as harmless only if it was certainly not
+acknowledged. All other discarded commits are uncertain.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ from outlast.plugins.postgres._application.wal import Change, Commit, Decoder
 from outlast.plugins.postgres._application.wal_copy import WalDirectory
 
 _REPLY_NS: Final = 20_000_000
-"""The time that a server is given to send its reply after a commit became visible."""
+"""The time that a server is assumed to need to send its reply after a commit becomes visible."""
 _SHUTDOWN_NS: Final = 250_000_000
-"""A wait that ends this shortly before the sampler's own connection was ended by the same shutdown."""
+"""A standby wait that ends within this time before the sampler is disconnected is attributed to a server shutdown."""
 _UNFLUSHED_NS: Final = 30_000_000_000
-"""Three times the greatest wal_writer_delay."""
+"""The longest time that an asynchronous commit can stay unflushed: three times the maximum wal_writer_delay."""
 _BYPASSES_MIN: Final = 3
 _WAITING_SETTINGS: Final = frozenset({"on", "true", "yes", "1", "remote_write", "remote_apply"})
 
 
 class Ack(Enum):
-    """Whether the program was told that a commit had succeeded."""
+    """Whether the server acknowledged a commit to the program."""
 
     YES = auto()
     NO = auto()
@@ -42,7 +42,7 @@ class Transaction(NamedTuple):
     """A commit of the program or of the connection probe, or a discarded PREPARE TRANSACTION. Times are monotonic.
 
     Attributes:
-        prepare: The record that prepared it, if it took two phases.
+        prepare: The PREPARE TRANSACTION record of a two-phase commit, or None.
     """
 
     node: str
@@ -58,12 +58,14 @@ class Transaction(NamedTuple):
 
 
 class _Sighting(NamedTuple):
-    """What the samples show of a commit.
+    """What the samples of the primary show about one commit.
 
     Attributes:
-        sample: The index of the first sample that sees it, or of the last one before the server stopped answering.
-        seen_ns: When it was first seen: in that sample if it is visible, and otherwise in the WAL.
-        has_waited: Whether it was seen waiting for a standby.
+        sample: The index of the first sample in which the commit is visible, or of the last sample before the server
+            stopped answering.
+        seen_ns: When the commit was first seen: the time of that sample if it is visible, or else the time at which
+            it was copied from the WAL.
+        has_waited: Whether the commit was seen waiting for a standby.
     """
 
     commit: Commit
@@ -79,7 +81,8 @@ class _Sighting(NamedTuple):
 def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
     """Return the position up to which a term's WAL is part of the final primary's history.
 
-    The bytes are compared too: two servers can share a timeline number, and a power loss can drop WAL without a fork.
+    The WAL bytes are compared as well as the timelines, because two servers can share a timeline number, and a power
+    loss can drop WAL without starting a new timeline.
     """
     wal, starts = term.wal, final.timeline_starts
     if wal.timeline not in dict(starts):
@@ -99,13 +102,14 @@ def without_recommitted(transactions: Sequence[Transaction]) -> list[Transaction
 
 
 class TermCommits:
-    """The commits of one term.
+    """The commits made in one term (one server's time as the primary of one timeline), and their acknowledgements.
 
     Args:
-        term: It has at least one sample.
-        written: Tells whose a commit is.
-        faults: Those of the run.
-        prepared: See ``Decoder``. Pass the same one for each term, from the first to the last.
+        term: The term, which must have at least one sample.
+        written: Returns the author and the tables of a commit, given its changes.
+        faults: The faults of the run.
+        prepared: The PREPARE TRANSACTION records by transaction ID. Pass the same dictionary for every term, and
+            process the terms in order.
     """
 
     def __init__(
@@ -152,15 +156,15 @@ class TermCommits:
 
     @property
     def may_lack_commits(self) -> bool:
-        """Whether acknowledged commits may be missing from the end of the copy."""
+        """Whether acknowledged commits may be missing from the end of the WAL copy."""
         if self._term.wal.end < self._samples[max(0, len(self._samples) - 3)].flushed:
             return True
         return not self._term.is_complete and not (self._always_waits and self._samples[-1].is_sync)
 
     def transactions(self, surviving_lsn: int) -> Iterator[Transaction]:
-        """Yield the commits. Those up to surviving_lsn survived.
+        """Yield the term's commits. A commit counts as having survived if it ends at or before ``surviving_lsn``.
 
-        PREPARE TRANSACTION promises that the transaction can be committed, so a discarded one counts as a commit.
+        PREPARE TRANSACTION promises that the transaction can be committed, so a discarded PREPARE counts as a commit.
         """
         node, timeline = self._term.node, self._term.wal.timeline
         for seen in (*self._seen, *(seen for seen in self._in_doubt if seen.commit.lsn > surviving_lsn)):
@@ -186,9 +190,10 @@ class TermCommits:
             )
 
     def unrecorded(self, before_ns: int) -> int:
-        """Return how many transactions were visible, but not in the WAL, when the server stopped before this time.
+        """Return how many transactions were visible but missing from the WAL when the server stopped.
 
-        With synchronous_commit off, a crash loses them without a trace of whose they were.
+        Only stops before ``before_ns`` count. With synchronous_commit off, a crash loses such transactions and leaves
+        no record of which client made them.
         """
         count = 0
         for earlier, sample in zip(self._samples, self._samples[1:], strict=False):
@@ -198,7 +203,7 @@ class TermCommits:
             ):
                 xids = {xid & XID_MASK for xid in range(earlier.next_xid, sample.next_xid)}
                 xids.difference_update(sample.uncommitted, sample.running)
-                # After a crash, other transactions get the same IDs.
+                # Compare times as well as IDs, because transaction IDs are reused after a crash.
                 count += sum(self._recorded_ns.get(xid, NEVER) > last.clock_ns for xid in xids)
         return count
 
@@ -214,7 +219,7 @@ class TermCommits:
             if is_visible:
                 break
             has_waited, earliest_ns = has_waited or xid in sample.waiting, sample.asked_ns
-            if is_last:  # a restart makes a commit visible without acknowledging it
+            if is_last:  # stop here, because a restart makes a commit visible without acknowledging it
                 break
             index += 1
         growth = self._term.wal.growth
@@ -225,17 +230,20 @@ class TermCommits:
         return _Sighting(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
 
     def _has_prepared(self, prepare: Commit, index: int) -> bool:
-        """Return whether a sample shows that PREPARE TRANSACTION had returned. No snapshot shows that."""
+        """Return whether the sample at ``index`` shows that PREPARE TRANSACTION had returned to the client.
+
+        A snapshot cannot show this, so it is inferred from the flush position and the list of waiting transactions.
+        """
         was_flushed = index > 0 and self._flushed[index - 1] >= prepare.lsn
         return was_flushed and prepare.xids[0] not in self._samples[index].waiting
 
     def _is_unconfirmed(self, seen: _Sighting) -> bool:
-        """Return whether a visible commit needed a standby, and none had it."""
+        """Return whether a commit became visible under synchronous replication although no standby had received it."""
         around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
         return all(sample.is_sync for sample in around) and seen.commit.lsn > self._received[seen.sample]
 
     def _ack_of_either_phase(self, seen: _Sighting, surviving_lsn: int) -> Ack:
-        """Return whether the program was told of a discarded commit, or of a PREPARE that was discarded with it."""
+        """Return whether the program got an acknowledgement for a discarded commit or for its discarded PREPARE."""
         acks, prepare = {self._ack_of_discarded(seen)}, seen.commit.prepare
         if prepare and prepare.lsn > max(surviving_lsn, self._term.wal.start):
             acks.add(self._ack_of_discarded(self._observe(prepare, seen.written, is_prepare=True)))
@@ -247,14 +255,15 @@ class TermCommits:
             if not seen.is_visible:
                 return Ack.UNCERTAIN if seen.commit.lsn <= self._term.replicated else Ack.NO
             if self._is_unconfirmed(seen):
-                # A cancelled wait reports success with a warning, and a terminated one does not.
+                # A cancelled standby wait reports success with a warning. A wait that a shutdown terminates reports
+                # no success.
                 is_shutdown = self._last_of[sample.connection].at_ns - sample.at_ns < _SHUTDOWN_NS
                 return Ack.NO if is_shutdown and seen.has_waited else Ack.UNCERTAIN
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
         return Ack.YES if is_certain else Ack.UNCERTAIN
 
     def _could_reply(self, seen: _Sighting, sample: PrimarySample) -> bool:
-        """Return whether the server and the program's connections outlasted a commit."""
+        """Return whether the server and the program's connections stayed up long enough to deliver a commit's reply."""
         replied_ns = seen.seen_ns + _REPLY_NS
         if any(
             fault.started_ns < replied_ns and seen.began_ns < (fault.end_ns or NEVER) for fault in self._cuts
@@ -275,7 +284,7 @@ class TermCommits:
     def _had_clients_during(self, fault: FaultRecord) -> bool:
         """Return whether replies reached the clients' host during a fault.
 
-        A new connection proves that, and so do more commits than there were connections.
+        The proof is either a commit by the connection probe, or more commits than the program had connections.
         """
         start_ns, end_ns = fault.at_ns + _REPLY_NS, fault.healing_ns or NEVER
         authors = [commit.written.author for commit in self._seen if start_ns < commit.began_ns < end_ns]

@@ -66,7 +66,8 @@ def _python(process: Path, arguments: list[str], maps: str) -> set[str]:
 
 def _python_entry_points(process: Path, arguments: list[str]) -> Iterator[Path]:
     """Yield the files that the arguments may name: scripts, and modules as in `gunicorn shop.wsgi:app`."""
-    # A server that sets its process title has one argument, such as "gunicorn: worker [shop.wsgi]".
+    # Split the arguments into words, because a server that sets its process title has a single argument, such as
+    # "gunicorn: worker [shop.wsgi]".
     for word in re.findall(r"[\w./-]+", " ".join(arguments))[:MAX_ARGUMENTS]:
         if word.endswith((".py", "/django-admin")):
             yield _as_seen_by(process, word)
@@ -77,7 +78,10 @@ def _python_entry_points(process: Path, arguments: list[str]) -> Iterator[Path]:
 
 
 def _node(process: Path, arguments: list[str]) -> set[str]:
-    """Look for the package where Node.js would: above the script and the working directory, then in NODE_PATH."""
+    """Detect node-postgres by looking for its package as Node.js would.
+
+    The search covers ``node_modules`` above the script and the working directory, and then NODE_PATH.
+    """
     cwd = (process / "cwd").readlink()
     scripts = [cwd / word for word in arguments[1:] if word.endswith((".js", ".cjs", ".mjs", ".ts"))]
     folders = [*(folder for script in scripts for folder in script.parents), cwd, *cwd.parents]
@@ -97,7 +101,7 @@ def _node(process: Path, arguments: list[str]) -> set[str]:
 def _java(process: Path, arguments: list[str]) -> set[str]:
     names = []
     for descriptor in islice((process / "fd").iterdir(), MAX_OPEN_FILES):
-        with contextlib.suppress(OSError):  # it was closed meanwhile
+        with contextlib.suppress(OSError):  # the descriptor was closed in the meantime
             names.append(descriptor.readlink().name)
     if "-jar" in arguments[:-1]:
         names += _jar_entries(_as_seen_by(process, arguments[arguments.index("-jar") + 1]))
@@ -107,7 +111,7 @@ def _java(process: Path, arguments: list[str]) -> set[str]:
 
 def _jar_entries(jar: Path) -> list[str]:
     """Return the names in a jar, which may contain its libraries as jars (Spring Boot) or as classes."""
-    import zipfile  # only Java programs pay for the import
+    import zipfile  # imported late, because only Java programs need it
 
     with contextlib.suppress(OSError, ValueError, NotImplementedError, zipfile.BadZipFile):
         if jar.is_file():
@@ -129,12 +133,15 @@ def _matching(patterns: dict[str, str], text: str) -> set[str]:
 
 
 def _as_seen_by(process: Path, path: str) -> Path:
-    """Return a path that reaches the process's file, although it may have other mounts."""
+    """Return a path to the file that ``process`` sees at ``path``, even if it is in another mount namespace."""
     return process / "root" / path.lstrip("/") if path.startswith("/") else process / "cwd" / path
 
 
 def _text(path: Path) -> str:
-    """Return the start of a regular file, or "" if it cannot be read. Opening a pipe could block."""
+    """Return the start of a regular file, or "" if it cannot be read.
+
+    Other kinds of file are skipped, because opening a pipe could block.
+    """
     with contextlib.suppress(OSError):
         if path.is_file():
             with path.open("rb") as file:

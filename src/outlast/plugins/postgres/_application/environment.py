@@ -1,4 +1,4 @@
-"""The environment in which a user's program runs: her own, with the lab's database in place of hers."""
+"""Builds the environment of a user's program: the user's variables, with connection settings that point to the lab."""
 
 from __future__ import annotations
 
@@ -43,7 +43,11 @@ _PROVIDED: Final = (
 
 
 def search_path(settings: ProgramSettings) -> str:
-    """Return the user's PATH. Unless she sets it, Outlast's Python comes after her own and before the system's."""
+    """Return the PATH for the user's program.
+
+    Unless the drill's ``env`` sets PATH, the directory of Outlast's Python is inserted before the first system
+    directory.
+    """
     if "PATH" in settings.env:
         return Template(settings.env["PATH"]).safe_substitute(os.environ)
     own, directories = str(Path(sys.executable).parent), os.get_exec_path()
@@ -58,7 +62,7 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
     """Raise ConfigError for a program or a variable that does not exist."""
     commands = [("argv", tuple(settings.argv))]
     commands += [(f"processes.{name}", process) for name, process in settings.processes.items()]
-    if settings.setup:  # it may build a program that is given by its path
+    if settings.setup:  # set-up may build a program that is named by a path, so such programs are not checked
         commands = [
             ("setup", settings.setup[0]),
             *(command for command in commands if command[1] and "/" not in command[1][0]),
@@ -81,7 +85,7 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
             )
     for index, request in enumerate(settings.http):
         if set(request.variables).difference(_PROVIDED, os.environ, settings.env, [NUMBER_VARIABLE]):
-            raise ConfigError(  # without its name, which may be the end of a password
+            raise ConfigError(  # omits the name, which may be the end of a password
                 "a $NAME in its headers or its body is not a variable that is set",
                 key=f"workload.{workload}.http[{index}]",
                 hint="export the variable, or write $$ for a dollar sign",
@@ -89,21 +93,22 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
 
 
 def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_lab: bool) -> dict[str, str]:
-    """Return all of a program's variables."""
+    """Return the complete environment for the user's program."""
     variables = {
         name: value for name, value in os.environ.items() if not (is_lab and _OTHER_DATABASE.fullmatch(name))
     }
     provided = connection_variables(config, is_lab=is_lab)
     variables |= _without_help(provided) if settings.unassisted else provided
-    variables.setdefault("PYTHONUNBUFFERED", "1")  # otherwise SIGTERM discards the end of its output
+    variables.setdefault("PYTHONUNBUFFERED", "1")  # otherwise SIGTERM discards buffered output
     stated = {name: Template(value).safe_substitute(variables) for name, value in settings.env.items()}
     return variables | stated | {"PATH": search_path(settings)}
 
 
 def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables in which only a URL that lists several hosts asks for the primary.
+    """Return the variables without the settings that make a driver look for the primary.
 
-    A list in PGHOST is useless without PGTARGETSESSIONATTRS, so the primary's name replaces it.
+    A URL that lists several hosts keeps its setting. A host list in PGHOST is useless without PGTARGETSESSIONATTRS,
+    so it is replaced with the primary's host name.
     """
     kept = {name: value for name, value in variables.items() if name != "PGTARGETSESSIONATTRS"}
     if "," in kept["PGHOST"]:
@@ -117,7 +122,7 @@ def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def target_note(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
-    """Return whether Outlast keeps the program's libpq away from read-only servers, for the report."""
+    """Return a phrase for the report that says whether PGTARGETSESSIONATTRS was set, and by whom."""
     value = variables.get("PGTARGETSESSIONATTRS")
     if not value:
         return "PGTARGETSESSIONATTRS was not exported"
@@ -127,7 +132,7 @@ def target_note(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
 
 
 def assistance(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
-    """Return the help that may have decided the verdict on the user's own program, or ""."""
+    """Return a note for the report if Outlast exported PGTARGETSESSIONATTRS, which may affect the verdict, or ""."""
     is_ours = not settings.unassisted and "PGTARGETSESSIONATTRS" not in settings.env
     if not (settings.argv and is_ours and variables.get("PGTARGETSESSIONATTRS")):
         return ""
@@ -138,12 +143,13 @@ def assistance(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
 
 
 def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str]:
-    """Return the route in the forms that libpq, URL parsers and JDBC accept."""
+    """Return the environment variables that describe the connection for libpq, URL parsers and JDBC."""
     variables = environment(config)
     given = {key: str(value) for key, value in conninfo_to_dict(config.dsn).items()}
     hosts, ports = given.get("host", ""), given.get("port", "5432").split(",")
     places = variables["DATABASE_URL"].partition("@")[2].partition("/")[0]
-    if set(ports) == {"5432"}:  # general URL parsers accept commas in the host, but only one port
+    # Collapse to one port: URL parsers accept commas in the host, but only one port.
+    if set(ports) == {"5432"}:
         variables["DATABASE_URL"] = variables["DATABASE_URL"].replace(places, f"{hosts}:5432", 1)
     names = {"user": "user", "connect_timeout": "connectTimeout", "options": "options"}
     jdbc = {
@@ -160,7 +166,8 @@ def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str
     variables["OUTLAST_HOST"] = PRIMARY_NAME if is_lab and "," in hosts else hosts
     variables["OUTLAST_PORT"] = ports[0]
     if is_lab:
-        # Many drivers read no password file. PGPASSWORD is not set, because it would apply to every user.
+        # Put the password in the URL, because many drivers do not read a password file. PGPASSWORD is not set,
+        # because it would apply to every user.
         password = variables["OUTLAST_PASSWORD"] = config.password(given["user"])
         url = re.sub(r"&?passfile=[^&]*", "", variables["DATABASE_URL"]).removesuffix("?")
         variables["DATABASE_URL"] = url.replace("@", f":{quote(password, safe='')}@", 1)
@@ -170,8 +177,9 @@ def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str
 def hosts_file(variables: Mapping[str, str], primary_address: str) -> str:
     """Return the program's /etc/hosts. Its length is constant, so that it can be overwritten in one write.
 
-    A driver that takes one host, such as node-postgres, looks up the list of hosts as if it were a name. That name
-    follows the primary, as a DNS record would. Drivers that understand the list never use it.
+    A driver that supports only one host, such as node-postgres, resolves the whole comma-separated host list as one
+    name. The file maps that name to the primary, as a DNS record would. Drivers that split the list do not use the
+    entry.
     """
     names = variables["PGHOST"].split(",")
     addresses = variables.get("PGHOSTADDR", variables["PGHOST"]).split(",")

@@ -71,14 +71,15 @@ class _Exchange:
             return Outcome.FAIL, "a variable made a header invalid"
         finally:
             self._connection.close()
-        # A redirect of a GET, as to a login page or to a URL with a slash, has not reached the database.
+        # Only a redirect of a form submission counts as success. A redirected GET, for example to a login page, has
+        # not reached the database.
         is_accepted_form = status in _FORM_REDIRECTS and self._request.method not in ("GET", "HEAD")
         if 200 <= status < 300 or is_accepted_form:
             return Outcome.OK, ""
         return Outcome.INFO if status >= 500 else Outcome.FAIL, f"HTTP {status}"
 
     def cancel(self) -> None:
-        """Hang up, so that a response that arrives slowly does not keep its thread."""
+        """Shut the socket down, so that a slow response does not keep the request's thread alive."""
         if self._socket:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
@@ -110,11 +111,11 @@ class _Exchange:
 
 
 class HttpClient:
-    """Sends the requests in turn, from the time when their ports are open until ``stop``.
+    """Sends the configured requests round-robin, from the time when their ports are open until ``stop`` is called.
 
     Args:
-        config: Names the recording and its first process.
-        rate_per_s: The rate for each request.
+        config: Provides the name of the recording and its first logical client number.
+        rate_per_s: How many times per second each request is sent.
         variables: The values for ``$NAME`` in headers and bodies.
     """
 
@@ -136,7 +137,7 @@ class HttpClient:
         self._function = self._recorder.function(config.workload)
         self._stopped = threading.Event()
         self._waiting: dict[_Exchange, int] = {}
-        """The recorder's client for each request in flight."""
+        """Maps each request in flight to its client number in the recorder."""
         self._free = list(range(OPEN_MAX))
         self._answers: queue.SimpleQueue[tuple[_Exchange, Outcome, str, int]] = queue.SimpleQueue()
 
@@ -155,9 +156,8 @@ class HttpClient:
                 if self._stopped.is_set():
                     break
                 self._send(number)
-                due_ns = max(
-                    due_ns + self._interval_ns, now_ns()
-                )  # Outlast's own delay must not cause a burst
+                # Never catch up with a burst after Outlast itself was delayed.
+                due_ns = max(due_ns + self._interval_ns, now_ns())
                 self._collect(due_ns)
                 while now_ns() < due_ns:
                     self._collect(due_ns)
@@ -179,7 +179,7 @@ class HttpClient:
         ).start()
 
     def _collect(self, until_ns: int) -> None:
-        """Wait for an answer until this time at most, and record all answers and timeouts."""
+        """Wait until ``until_ns`` at most for a response, and then record all responses and timeouts."""
         until_ns = min([until_ns, *(exchange.deadline_ns for exchange in self._waiting)])
         with contextlib.suppress(queue.Empty):
             self._complete(*self._answers.get(timeout=max(0, until_ns - now_ns()) / NS_PER_S))
@@ -191,6 +191,7 @@ class HttpClient:
             self._complete(exchange, Outcome.INFO, TIMEOUT, at_ns)
 
     def _complete(self, exchange: _Exchange, outcome: Outcome, error: str, at_ns: int) -> None:
-        if (client := self._waiting.pop(exchange, None)) is not None:  # otherwise it has timed out already
+        # None means that the request has already timed out.
+        if (client := self._waiting.pop(exchange, None)) is not None:
             self._recorder.complete(client, self._recorder.tag(outcome, error=error), 0, at_ns)
             self._free.append(client)

@@ -15,7 +15,7 @@ from outlast.units import parse_rate_per_s
 from outlast.workloads.parameters import Parameter
 
 NUMBER_VARIABLE: Final = "OUTLAST_REQUEST"
-"""In a header or a body, it stands for a number that is different in each request."""
+"""The variable that expands, in a header or a body, to a number that is unique to each request."""
 TIMEOUT_S: Final = 5.0
 WAITING_MAX: Final = 250
 """How many requests may be waiting for an answer at once."""
@@ -27,7 +27,7 @@ _EXAMPLE: Final = "for example: http://localhost:8000/orders"
 
 
 class Request(NamedTuple):
-    """A request to send again and again. body: text, or a mapping or a list to send as JSON."""
+    """An HTTP request that is sent repeatedly. ``body`` is text, a mapping or a list to send as JSON, or None."""
 
     url: str
     method: str
@@ -42,7 +42,7 @@ class Request(NamedTuple):
 
     @property
     def variables(self) -> list[str]:
-        """The names of the variables that its headers and its body use."""
+        """The names of the variables that the request's headers and body use."""
         names: list[str] = []
         map_texts([self.headers, self.body], lambda text: names.extend(Template(text).get_identifiers()))
         return names
@@ -58,7 +58,7 @@ def map_texts(value: Any, convert: Callable[[str], object]) -> Any:
 
 
 def labels(requests: Sequence[Request]) -> tuple[str, ...]:
-    """Return a distinct name for each request. A query is left out, because it may hold a secret."""
+    """Return a distinct name for each request. The query string is left out, because it may hold a secret."""
     names = [f"{request.method} {request.url.partition('?')[0]}" for request in requests]
     return tuple(
         f"{name} (#{number})" if names.count(name) > 1 else name for number, name in enumerate(names, 1)
@@ -66,14 +66,17 @@ def labels(requests: Sequence[Request]) -> tuple[str, ...]:
 
 
 def secrets(requests: Sequence[Request], variables: Mapping[str, str]) -> list[str]:
-    """Return what must be hidden if the program prints the requests that it gets."""
+    """Return the secret values in the requests, which must be redacted if the program prints them."""
     found = secrets_in([request._asdict() for request in requests], "http")
     found = [Template(text).safe_substitute(variables) for text in found]
     return found + [variables.get(name, "") for request in requests for name in request.variables]
 
 
 def rate_per_s(requests: Sequence[Request], stated_per_s: float, timeout_s: float) -> float:
-    """Return the rate for each URL, or a default for 0. Raises ConfigError if too many requests could be waiting."""
+    """Return the request rate for each URL: ``stated_per_s``, or a default if that is 0.
+
+    Raises ConfigError if more than ``WAITING_MAX`` requests could be in flight at once.
+    """
     most_per_s = WAITING_MAX / (len(requests) * timeout_s)
     if most_per_s < (stated_per_s or 1):
         raise ConfigError(
@@ -99,7 +102,10 @@ class _Rate(Parameter):
 
 
 class _Requests(Parameter):
-    """One request or a list of them. No message quotes a value, because it may hold a secret."""
+    """A workload parameter that holds one HTTP request or a list of them.
+
+    Error messages do not quote values, because a value may hold a secret.
+    """
 
     @property
     def expected(self) -> str:

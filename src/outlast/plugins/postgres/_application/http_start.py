@@ -15,7 +15,7 @@ from outlast.units import NS_PER_S
 
 _START_STREAK: Final = 20
 _REJECTED_NS: Final = 3 * NS_PER_S
-"""A service that is starting may reject requests for this long."""
+"""How long a service that is starting may reject requests before the rejection counts as final."""
 _REJECTION: Final = re.compile(r"HTTP (3\d\d|4(?!08|29)\d\d)")
 _ADVICE: Final = {
     "HTTP 3": "Give the URL that it redirects to, or the headers that log in",
@@ -28,14 +28,17 @@ _ADVICE: Final = {
 
 
 class Unready(NamedTuple):
-    """Why a drill cannot begin yet. is_final: whether waiting will not help."""
+    """The reason why a drill cannot begin yet. ``is_final`` is True if waiting longer will not help."""
 
     reason: str
     is_final: bool = False
 
 
 def check_ports_free(requests: Sequence[Request]) -> None:
-    """Raise ConfigError if another service would get the requests. On an attached cluster, localhost is the user's."""
+    """Raise ConfigError if another service already listens on a request's port.
+
+    This matters on an attached cluster, where localhost is the user's own machine.
+    """
     for host, port in {request.address for request in requests}:
         if is_listening((host, port)):
             raise ConfigError(
@@ -46,7 +49,7 @@ def check_ports_free(requests: Sequence[Request]) -> None:
 
 
 def unready(ops: Ops, workload: str, requests: Sequence[Request]) -> Unready | None:
-    """Return what is wrong with the first URL that is rejected or not answered steadily yet, or None."""
+    """Return why a URL is not ready yet, or None if all URLs succeed steadily. A final rejection takes priority."""
     problems = [_unready(ops, workload, key, label) for key, label in enumerate(labels(requests))]
     return max(filter(None, problems), key=lambda problem: problem.is_final, default=None)
 
@@ -60,7 +63,8 @@ def _unready(ops: Ops, workload: str, key: int, label: str) -> Unready | None:
         if streak[-1] == answered[-1] and (len(streak) >= _START_STREAK or is_steady(ops, streak)):
             return None
     counts = RequestCounts.of(label, ops, sent)
-    # A request that creates something may succeed once, and be rejected from then on.
+    # Judge only the recent responses: a request that creates something may succeed once, and be rejected from then
+    # on.
     recent = answered[ops.invoke_ns[answered] >= ops.invoke_ns[answered].max(initial=0) - _REJECTED_NS]
     recent = answered[-max(len(recent), STREAK_MIN) :]
     errors = [ops.error_text(index) or "" for index in recent.tolist()]

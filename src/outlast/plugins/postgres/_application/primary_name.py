@@ -20,7 +20,11 @@ _RETURN_TIMEOUT_S: Final = 20.0
 
 
 class PrimaryName:
-    """The name follows a promotion at once, or as late as the cluster's ``endpoint`` says."""
+    """The host name of the primary in the program's /etc/hosts.
+
+    After a promotion, the name moves to the new primary immediately, or after the delay in the cluster's
+    ``endpoint``.
+    """
 
     def __init__(self, cluster: Cluster, config: WorkerConfig, hosts_file: Path) -> None:
         self._cluster = cluster
@@ -31,7 +35,7 @@ class PrimaryName:
         self._moves: list[Future[None]] = []
 
     def follow(self, primary: str) -> None:
-        """Note the newest primary. Any thread may call this."""
+        """Point the name at ``primary``, immediately or after the configured delay. Any thread may call this."""
         old, self._primary = self._primary, primary
         endpoint = endpoint_of(self._cluster.spec)
         if not old or endpoint is None:
@@ -42,7 +46,7 @@ class PrimaryName:
             )
 
     def stop(self) -> None:
-        """Drop the changes that are not due yet."""
+        """Cancel the delayed updates of the name that are still pending."""
         for move in self._moves:
             move.cancel()
 
@@ -55,7 +59,7 @@ class PrimaryName:
             return ""
 
         if endpoint.awaits_old_primary and self._cluster.lab.hosts[old].is_on:
-            with contextlib.suppress(ClusterError):  # the name must move even if that node stays down
+            with contextlib.suppress(ClusterError):  # the name must move even if the old primary stays down
                 await wait_for(absence, _RETURN_TIMEOUT_S, f"{old} to return")
         await asyncio.sleep(endpoint.stale_s)
         self._point_at(new)
@@ -63,6 +67,6 @@ class PrimaryName:
     def _point_at(self, node: str) -> None:
         variables = environment.connection_variables(self._config, is_lab=True)
         self._file.touch()
-        with self._file.open("r+") as file:  # in place, because it is mounted
+        with self._file.open("r+") as file:  # write in place, because the file is bind-mounted
             file.write(environment.hosts_file(variables, self._cluster.lab.hosts[node].address))
             file.truncate()

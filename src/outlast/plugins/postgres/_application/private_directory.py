@@ -1,4 +1,7 @@
-"""Gives a program a private view of its directory, in the worker's mount namespace. Its writes end with the lab."""
+"""Gives a program a private view of its directory, in the worker's mount namespace.
+
+Whatever the program writes there is deleted with the lab.
+"""
 
 from __future__ import annotations
 
@@ -13,16 +16,16 @@ from outlast.errors import HostError
 from outlast.hosts.agent import syscalls
 
 STORE: Final = "application-directory"
-"""Below the directory of the clients' host. It keeps what the set-up wrote for the program."""
+"""The subdirectory of the clients' host that stores the private writes, so that the program sees what set-up wrote."""
 COPY_BYTES_MAX: Final = 512 << 20
 _NOT_COPIED: Final = ("node_modules", ".git")
 
 
 def make_private(folder: Path, store: Path, shared: Sequence[Path]) -> None:
-    """Mount an overlay on a directory, or a copy where that is not possible. Raises OSError and HostError.
+    """Mount an overlay on ``folder``, or a copy of it if an overlay is not possible. Raises OSError and HostError.
 
     Args:
-        shared: The directories to which Outlast itself writes. They stay as they are, even if they are inside.
+        shared: The directories to which Outlast itself writes. They stay shared, even if they are inside ``folder``.
     """
     store.mkdir(exist_ok=True)
     with contextlib.ExitStack() as opened:
@@ -38,7 +41,10 @@ def make_private(folder: Path, store: Path, shared: Sequence[Path]) -> None:
 
 @contextlib.contextmanager
 def _handle(path: Path) -> Iterator[str]:
-    """Yield a name for a directory that later mounts do not hide, and that has no comma or colon."""
+    """Yield an alias for a directory.
+
+    Later mounts cannot hide the alias, and it is safe in mount options, because it has no comma or colon.
+    """
     descriptor = os.open(path, os.O_PATH | os.O_DIRECTORY)
     try:
         yield f"/proc/self/fd/{descriptor}"
@@ -52,11 +58,15 @@ def _mount_overlay(folder: Path, store: Path) -> None:
     with _handle(folder) as lower, _handle(store) as own:
         options = f"lowerdir={lower},upperdir={own}/upper,workdir={own}/work,userxattr"
         syscalls.mount("overlay", str(folder), "overlay", 0, options)
-        Path(own, "work/work").chmod(0o700)  # its mode is 0, so only root could remove the lab
+        # OverlayFS creates this directory with mode 0, so only root could remove the lab.
+        Path(own, "work/work").chmod(0o700)
 
 
 def _mount_copy(folder: Path, copy: Path, shared: Sequence[Path]) -> None:
-    """Installed packages and Git's objects are large and only read, so they are mounted read-only instead."""
+    """Mount a private copy of ``folder`` over it.
+
+    Installed packages and ``.git`` are large and only read, so they are mounted read-only instead of being copied.
+    """
     files, mounted = _contents(folder, shared)
     if not copy.exists():
         if sum(path.lstat().st_size for path in files) > COPY_BYTES_MAX:
@@ -80,7 +90,7 @@ def _mount_copy(folder: Path, copy: Path, shared: Sequence[Path]) -> None:
 
 
 def _contents(folder: Path, left_out: Sequence[Path]) -> tuple[list[Path], list[Path]]:
-    """Return what to copy, each directory before its entries, and the directories to mount."""
+    """Return the paths to copy, with each directory before its entries, and the directories to mount read-only."""
     files: list[Path] = []
     mounted: list[Path] = []
     unread = [folder]

@@ -1,6 +1,7 @@
 """Samples a program's processes and their connections. It runs in the worker, on the clients' host.
 
-Only connections that last from one sample to the next are seen. Shorter ones show in the tables that they use.
+Only connections that last from one sample to the next are seen. The work of shorter connections shows in the servers'
+table statistics instead.
 """
 
 from __future__ import annotations
@@ -22,18 +23,22 @@ from outlast.plugins.postgres._application.sockets import ClientSocket, tcp_conn
 
 INTERVAL_S: Final = 0.5
 _SMALL_SEGMENT_BYTES: Final = 1000
-"""A result that takes several samples to arrive fills its segments, and a notification seldom does."""
+"""The average TCP segment size below which incoming data may be a notification.
+
+A large query result fills its segments, whereas a notification seldom does.
+"""
 _NAME_WORDS: Final = 3
 _PLAIN_WORD: Final = re.compile(r"[\w.:-]{1,40}")
 
 
 class SampledConnection(TypedDict):
-    """A lasting connection.
+    """One of the program's connections that was also open in the previous sample.
 
     Attributes:
-        replies: How many it has received since the previous sample.
-        waits_since_ns: 0 unless it has waited for a reply all that time.
-        is_notified: Whether it received a small message once more, without having sent anything in between.
+        replies: The number of data segments received since the previous sample.
+        waits_since_ns: When the connection began to wait for a reply, or 0 unless it has waited since the previous
+            sample.
+        is_notified: Whether it has received small messages repeatedly without sending anything, as a listener does.
     """
 
     inode: int
@@ -49,11 +54,11 @@ class SampledConnection(TypedDict):
 
 
 class ProcessSample(TypedDict):
-    """One line of the file.
+    """One sample of the program's processes, stored as one line of the sample file.
 
     Attributes:
-        executables: How many processes run each.
-        drivers: Those of the processes that have connected since the previous sample.
+        executables: The number of running processes for each executable.
+        drivers: The database drivers of the processes that have connected since the previous sample.
         error: Why the connections could not be listed, or "".
     """
 
@@ -65,7 +70,12 @@ class ProcessSample(TypedDict):
 
 
 class _ProgramProcess(NamedTuple):
-    """label: its name in the drill, or "". executable: that label, or else the name of its program."""
+    """One running process of the user's program.
+
+    Attributes:
+        label: The name of its command under ``processes`` in the drill, or "" for the main command.
+        executable: The name of its executable, preceded by the label if there is one.
+    """
 
     label: str
     executable: str
@@ -77,10 +87,16 @@ class _Tracked:
     opened_ns: int
     waits_since_ns: int = 0
     deliveries: int = 0
-    """The samples in which it received small messages, since it last sent anything. The first may be a slow reply."""
+    """The number of samples in which the connection received small messages since it last sent anything.
+
+    The first of these may be only a slow reply.
+    """
     pid: int = 0
     owner: tuple[str, str] | None = None
-    """The name and the executable of its process, once they have been looked up. They are "" if it is Outlast's."""
+    """The name and executable of the owning process, or None until looked up.
+
+    Both are "" if it is not the program's.
+    """
 
 
 @contextlib.contextmanager
@@ -88,7 +104,7 @@ def sampling_processes(path: Path, labels: Callable[[], Mapping[int, str]]) -> I
     """Append samples to a file during a with block.
 
     Args:
-        labels: Returns the drill's name for each session that the program's processes run in.
+        labels: Returns the drill's name for each of the program's commands, by POSIX session ID.
     """
     stopped, sampler = threading.Event(), _ProcessSampler()
 
@@ -121,7 +137,7 @@ class _ProcessSampler:
         earlier, self._drivers = self._tracked, set()
         self._tracked = {found.inode: earlier.get(found.inode) or _Tracked(found, at_ns) for found in current}
         lasting = [found for found in current if found.inode in earlier]
-        # Until the driver is known, brief connections are worth the search too.
+        # Until one process has been examined for its driver, look up the owners of short-lived connections too.
         if not self._examined or any(earlier[found.inode].owner is None for found in lasting):
             self._find_owners(processes)
         connections = [self._updated(found, at_ns) for found in lasting]
@@ -134,7 +150,11 @@ class _ProcessSampler:
         )
 
     def _find_owners(self, processes: Mapping[int, _ProgramProcess]) -> None:
-        """A forked child inherits its parent's connections, so the oldest process that has one is its owner."""
+        """Find the process that owns each new connection, and detect that process's drivers.
+
+        A forked child inherits its parent's connections, so the owner is the process with the lowest PID that has the
+        socket.
+        """
         unowned = {inode: tracked for inode, tracked in self._tracked.items() if tracked.owner is None}
         for pid, process in sorted(processes.items()) if unowned else ():
             for inode in unowned.keys() & _socket_inodes(pid):
@@ -171,7 +191,7 @@ class _ProcessSampler:
 
 
 def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _ProgramProcess]]:
-    """Yield the program's processes. One that has exited has no executable any more."""
+    """Yield each of the program's processes with its PID. Exited processes are skipped, as they have no executable."""
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError):
             if entry.name.isdecimal() and (session := os.getsid(int(entry.name))) in labels:
@@ -190,14 +210,18 @@ def _socket_inodes(pid: int) -> set[int]:
 
 
 def _command_name(pid: int) -> str:
-    """Return the start of a command line, which its replacement will share. Options are left out, as are secrets."""
+    """Return the first words of a process's command line, as a name that stays the same if the process is restarted.
+
+    The name ends before options, numbers, and anything that may be a secret.
+    """
     try:
         program, *arguments = (
             Path(f"/proc/{pid}/cmdline").read_text(errors="replace").rstrip("\0").split("\0")
         )
     except OSError:
         return "a process that has exited"
-    words = [Path(program.partition(" ")[0]).name.rstrip(":")]  # a title that the process has set may change
+    # Use only the first word, because a process that sets its own title may change the rest.
+    words = [Path(program.partition(" ")[0]).name.rstrip(":")]
     for argument in arguments[: _NAME_WORDS - 1]:
         name = argument if "://" in argument else Path(argument).name
         if (

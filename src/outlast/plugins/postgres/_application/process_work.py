@@ -1,4 +1,4 @@
-"""Works out from the samples of a program's connections when each of its processes was at work."""
+"""Uses the samples of a program's connections to determine when each of its processes was working."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from outlast.plugins.postgres._application.process_samples import ProcessSample
 from outlast.units import NS_PER_S
 
 SETTLED_NS: Final = 3 * NS_PER_S
-"""The processes, listeners and locks that count are those that were there for this long before the fault."""
+"""How long a process, listener or lock must have existed before the fault to count as part of the steady state."""
 _SECOND_SAMPLES: Final = 2
 _RATE_SAMPLES: Final = 4
 _LOGIN_NS: Final = 3 * NS_PER_S // 4
-"""Replies in a connection's first sample may only show that a pool has logged in."""
+"""The age below which a connection's replies are ignored, because they may only show that a pool has logged in."""
 _LEAST_RATE_OF_CONNECTIONS: Final = 2 / 3
 _LEAST_RATE_OF_PROCESSES: Final = 0.85
 
 
 @dataclass(slots=True)
 class _ProcessUse:
-    """The processes of one name in one sample.
+    """The connection activity, in one sample, of all processes that have the same name.
 
     Attributes:
-        connections: Those that were not waiting.
-        busy: The connections that got replies, each with its process.
-        newest_ns: When the newest connection whose peer answers was opened.
-        blocked_ns: The same among the connections that wait for a reply, as for a lock.
+        connections: The number of connections that were not waiting for a reply.
+        busy: The owner's PID for each connection that received replies, by socket inode.
+        newest_ns: When the newest connection with a responsive peer was opened.
+        blocked_ns: Like ``newest_ns``, but only for connections that wait for a reply, for example on a lock.
     """
 
     connections: int = 0
@@ -49,13 +49,13 @@ _Series = Sequence[tuple[int, _ProcessUse]]
 
 
 class ProcessWork:
-    """The use that each process made of its lasting connections."""
+    """Tracks how actively each process used its long-lived connections."""
 
     def __init__(self) -> None:
         self._samples: list[tuple[int, Mapping[str, _ProcessUse]]] = []
 
     def add(self, sample: ProcessSample) -> None:
-        """Take in the next sample."""
+        """Add the next sample."""
         uses: defaultdict[str, _ProcessUse] = defaultdict(_ProcessUse)
         for connection in sample["connections"]:
             use = uses[connection["process"]]
@@ -71,11 +71,14 @@ class ProcessWork:
         self._samples.append((sample["at_ns"], dict(uses)))
 
     def parts(self, since_ns: int, fault_ns: int, locks: int, from_ns: int = 0) -> Iterator[ProgramPart]:
-        """Yield the queries of each name's processes, and their number and connections if several were busy.
+        """Yield the query activity for each process name.
+
+        If several processes or connections of that name were busy, also yield when their number was at its usual
+        level.
 
         Args:
             locks: How many advisory locks the program held throughout.
-            from_ns: Leaves out the samples between the fault and this time, which keeps a long run cheap.
+            from_ns: Samples between the fault and this time are skipped, which keeps a long run cheap.
         """
         samples = [sample for sample in self._samples if not fault_ns <= sample[0] < from_ns]
         settled = [set(uses) for at_ns, uses in samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
@@ -83,7 +86,8 @@ class ProcessWork:
         for name in sorted({name for _, uses in samples for name in uses}):
             series = [(at_ns, uses.get(name, _ProcessUse())) for at_ns, uses in samples]
             replaced = {at_ns for at_ns, uses in samples if name in _replaced(usual, set(uses), locks)}
-            # A former leader may be idle after it has reconnected, or wait for the lock.
+            # A process that has lost the program's leader lock may be idle after it reconnects, or wait for the lock.
+            # That counts as working.
             idle = {at_ns for at_ns, use in series if (use.newest_ns if locks else use.blocked_ns) > fault_ns}
             excused = replaced | idle
             working = {at_ns for at_ns, use in series if use.replies}
@@ -94,13 +98,16 @@ class ProcessWork:
 
 
 def _replaced(usual: set[str], connected: set[str], locks: int) -> set[str]:
-    """Return the former leaders, in a program whose processes stay connected only while they hold a lock."""
+    """Return the names of processes that have disconnected because others took over their advisory locks.
+
+    This covers programs whose processes stay connected only while they hold a lock.
+    """
     absent = usual - connected
     return absent if len(absent) <= min(locks, len(connected - usual)) else set()
 
 
 def _summed(series: _Series, samples: int) -> _Series:
-    """Return each sample with the replies and the busy connections of the few before it added."""
+    """Return the series with replies and busy connections accumulated over a sliding window of ``samples`` samples."""
     summed = []
     for end, (at_ns, use) in enumerate(series, 1):
         window = [use for _, use in series[max(0, end - samples) : end]]
@@ -110,10 +117,11 @@ def _summed(series: _Series, samples: int) -> _Series:
 
 
 def _strengths(name: str, series: _Series, since_ns: int, fault_ns: int) -> Iterator[ProgramPart]:
-    """Yield the times at which processes of one name were as many as before, and had as many connections.
+    """Yield when the processes called ``name`` had as many busy workers, and as many connections, as before the fault.
 
-    The former rate of replies is enough too: a pool that shrinks keeps its rate, and a busy machine keeps the count.
-    Both fall when workers die. What counts as usual is the quietest second, so that a spike raises neither.
+    Reaching most of the earlier reply rate also counts: a pool that shrinks keeps its rate, and an overloaded machine
+    keeps the count. Both fall when workers die. The baseline is the quietest second, so that a spike does not raise
+    it.
     """
     seconds = [(at_ns, use) for at_ns, use in _summed(series, _SECOND_SAMPLES) if since_ns < at_ns < fault_ns]
     per_second = min((use.replies for _, use in seconds[_RATE_SAMPLES:]), default=0)
@@ -137,7 +145,7 @@ def _strengths(name: str, series: _Series, since_ns: int, fault_ns: int) -> Iter
 
 
 def _lasting(samples: Sequence[tuple[int, bool]]) -> tuple[int, ...]:
-    """Return the times of the true samples, without stretches that one burst explains, as from a backlog."""
+    """Return the times of the samples that are True, skipping short stretches that a single burst could explain."""
     times: list[int] = []
     for is_true, group in groupby(samples, key=itemgetter(1)):
         stretch = [at_ns for at_ns, _ in group]

@@ -1,4 +1,4 @@
-"""Puts a program's commits into a run's history, beside the operations that it reported itself."""
+"""Adds a program's commits to a run's history, alongside the operations that the program reported itself."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from outlast.workloads.config import WorkerConfig
 
 
 def attempts(ops: Ops, config: WorkerConfig) -> Mask:
-    """Return the operations that began with an ``invoke`` line, and the HTTP requests."""
+    """Return a mask of the operations that the program announced with an ``invoke`` line, and of the HTTP requests."""
     return ops.f_is(config.workload) & ((ops.process - config.first_process) % CLIENTS < OPEN_MAX)
 
 
 def own_attempts(ops: Ops, config: WorkerConfig) -> Mask:
-    """Return the attempts that the program reported itself."""
+    """Return a mask of the operations that the program announced itself, which excludes Outlast's HTTP requests."""
     return attempts(ops, config) & ~http_ops(ops, config.workload)
 
 
@@ -50,7 +50,8 @@ def with_commits(
     if invoked.any() or (
         not reports and sum(transaction.began_ns > history.start_ns for transaction in own) > 1
     ):
-        kept &= invoked | ~ops.f_is(config.workload)  # lines that merely start with "ok" are the last resort
+        # Output lines that merely start with "ok" count only if there is no better evidence.
+        kept &= invoked | ~ops.f_is(config.workload)
     record = replace(
         record,
         has_connected=record.has_connected or reports or bool(own),
@@ -70,7 +71,8 @@ def with_commits(
     is_open = (
         measured.gaps or measured.unrecorded or any(_error(transaction) == UNCERTAIN for transaction in own)
     )
-    if is_open and record.ids and record.ids.acked:  # the query may cover only some of the program's tables
+    # The stored_ids query may cover only some of the program's tables.
+    if is_open and record.ids and record.ids.acked:
         record = replace(
             record, unchecked=(*record.unchecked, "uncertain commits that stored_ids does not cover")
         )

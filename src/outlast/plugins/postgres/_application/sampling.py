@@ -1,7 +1,7 @@
 """Samples every primary of a lab, and keeps a copy of its WAL.
 
-A commit becomes visible only when its wait for a standby has ended, just before the server acknowledges it. So the WAL
-tells what was committed, and the snapshots tell what was acknowledged.
+A commit becomes visible only when its wait for a standby has ended, just before the server acknowledges it. So the
+WAL shows what was committed, and the transaction snapshots show what was acknowledged.
 """
 
 from __future__ import annotations
@@ -31,10 +31,16 @@ from outlast.units import NS_PER_S
 
 INTERVAL_S: Final = 0.2
 _AT_RISK_INTERVAL_S: Final = 0.01
-"""While a standby is missing or behind. Only then can a commit be lost that is older than the last sample."""
+"""The sampling interval while a standby is missing or lagging.
+
+It is short, because only in that state can a commit that is older than the last sample be lost.
+"""
 _STANDBY_INTERVAL_S: Final = 0.25
 _CALM_INTERVALS: Final = 8
-"""A standby is asked this much less often while all stream from a primary, because none can have been promoted."""
+"""The factor by which standbys are polled less often while all of them keep up with a primary.
+
+In that state, none of them can have been promoted.
+"""
 _TIMEOUT_S: Final = 2.0
 _SILENT_NS: Final = 300_000_000
 XID_MASK: Final = 0xFFFFFFFF
@@ -65,17 +71,18 @@ FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
 
 
 class PrimarySample(NamedTuple):
-    """A primary at one moment, which lies between asked_ns and at_ns.
+    """The state of a primary at one moment between ``asked_ns`` and ``at_ns``.
 
     Attributes:
-        connection: Counts the sampler's connections. If it changes, the server may have restarted.
-        next_xid: With ``running``, the snapshot. It alone has 64 bits.
+        connection: The sequence number of the sampler's connection. If it changes, the server may have restarted.
+        next_xid: The snapshot's xmax, which forms the snapshot together with ``running``. It has 64 bits, whereas the
+            other transaction IDs have 32.
         uncommitted: The transactions since the previous sample that are running or were rolled back.
         waiting: The transactions that wait for a standby.
         sessions: How many connections the application has.
         is_sync: Whether synchronous_standby_names is set.
         sync_standbys: The addresses of the standbys that can confirm a commit.
-        received: How far each standby has written the WAL.
+        received: The LSN up to which each standby has written the WAL.
     """
 
     connection: int
@@ -94,18 +101,18 @@ class PrimarySample(NamedTuple):
     received: list[int]
 
     def sees(self, xid: int) -> bool:
-        """Return whether a transaction had finished."""
+        """Return whether the transaction ``xid`` had finished according to this sample's snapshot."""
         return 0 < (self.next_xid - xid) & XID_MASK < 1 << 31 and xid not in self.running
 
 
 @dataclass(eq=False)
 class Term:
-    """The time in which one server was the primary of one timeline.
+    """The period in which one server was the primary of one timeline.
 
     Attributes:
-        commit_settings: The values of synchronous_commit in its configuration and for its roles.
-        is_complete: Whether its WAL was read to the end after the last sample.
-        replicated: How far a synchronous standby had this WAL after the last sample.
+        commit_settings: The values of synchronous_commit in the server's configuration and role settings.
+        is_complete: Whether the server's WAL was read to the end after the last sample.
+        replicated: The LSN up to which a synchronous standby had received this WAL after the last sample.
     """
 
     node: str
@@ -130,7 +137,10 @@ class _SampledServer:
 
 
 class PrimarySampler:
-    """Watches the servers. Run ``sample`` for each node, and call ``copy_wal`` from one thread."""
+    """Samples the primaries and copies their WAL.
+
+    Run ``sample`` for each node, and call ``copy_wal`` from one thread.
+    """
 
     def __init__(self, cluster: Cluster, folder: Path) -> None:
         assert isinstance(cluster, HasServers)
@@ -222,7 +232,8 @@ class PrimarySampler:
         if term is not None and (term.wal.source, term.wal.timeline) == (source, sample.timeline):
             if term.samples[-1].connection == sample.connection:
                 return term
-            # A server that lost unsynced WAL writes over the same positions.
+            # The server may have restarted. If it lost unsynced WAL, it overwrites the same positions, which starts a
+            # new term.
             start = term.wal.shared_until(partial(source.read, sample.timeline), 0, skip_missing=True)
             if start == term.wal.end and sample.flushed >= term.samples[-1].flushed:
                 return term
@@ -236,7 +247,7 @@ class PrimarySampler:
         return self.terms[-1]
 
     def _copy_rest(self, term: Term) -> None:
-        """Read on in the files of a server that does not answer, and note how much of that its standbys have."""
+        """Copy the remaining WAL from an unresponsive server's files, and record how much its standbys received."""
         wal, last = term.wal, term.samples[-1]
         term.is_complete |= wal.extend_to_last_record()
         standbys = {node.address: self.directories.get(node.name) for node in self._cluster.spec.nodes}

@@ -17,22 +17,28 @@ from outlast.history._steady_state import ErrorSeries
 from outlast.units import NS_PER_S
 
 _READ_BYTES: Final = 256 << 10
-"""A flood of errors repeats itself, so only the end of what a log has gained is read."""
+"""The most that is read from a log at a time.
+
+Only the newest bytes are read, because a flood of errors is repetitive.
+"""
 _MESSAGE_CHARS: Final = 200
 _LEEWAY_NS: Final = 2 * NS_PER_S
 _ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG|CONTEXT(?=:.* at RAISE)):  (.*(?:\n\t.*)*)")
-"""The entries that can end an error. One that the program's own function raises is thus not paired with a statement."""
+"""Matches the log entries that are needed to pair an ERROR with the STATEMENT that follows it.
+
+It also matches the CONTEXT of a RAISE, so that an error which the program's own function raises stays unpaired.
+"""
 _VALUES: Final = re.compile(r'"[^"]*"|\d+')
 _NOT_THE_PROGRAMS: Final = re.compile(
     r"outlast|pgautofailover|repmgr|pg_catalog\.pg_\w*(slot|wal|promote)|TIMELINE_HISTORY"
     r"|(START_REPLICATION|_REPLICATION_SLOT) (?!.* LOGICAL )"
 )
-"""The statements of Outlast's probes, of managers and of standbys."""
+"""Matches the statements of Outlast's probes, cluster managers and standbys, whose errors are ignored."""
 _DUE_TO_LOAD: Final = re.compile(
     r"violates|deadlock detected|could not serialize|could not obtain lock|canceling |current transaction is aborted"
     r"|invalid input|out of range|division by zero|value too long"
 )
-"""A sound program can begin to get these at any time, depending on its data and its timing."""
+"""Matches the errors that a correct program can get at any time, depending on its data and its timing."""
 
 
 def errors_in(log: str) -> Iterator[str]:
@@ -53,10 +59,10 @@ class ServerErrors:
     def __init__(self) -> None:
         self._offsets: dict[Path, int] = {}
         self._seen: defaultdict[str, list[tuple[int, str, str]]] = defaultdict(list)
-        """For each kind: the time, the node and the message."""
+        """The time, node and message of each occurrence, by kind of error."""
 
     def read(self, node: str, logs: Iterable[Path], at_ns: int) -> None:
-        """Take in what a node has logged since the previous call."""
+        """Record the errors that a node has logged since the previous call."""
         messages = [message for log in logs for message in errors_in(self._new_text(log))]
         for kind, message in {_VALUES.sub("", message): message for message in messages}.items():
             self._seen[kind].append((at_ns, node, message))
@@ -71,10 +77,10 @@ class ServerErrors:
         return ""
 
     def new_series(self, since_ns: int, fault_ns: int, pause_ns: int) -> Iterator[ErrorSeries]:
-        """Yield each series of errors of a kind that the steady state did not have.
+        """Yield each series of errors after the fault, for the kinds of error that did not occur in the steady state.
 
         Args:
-            pause_ns: The longest that a part of the program pauses. A longer time without an error ends a series.
+            pause_ns: The longest normal pause in the program's activity. A gap well above this ends a series.
         """
         gap_ns = 3 * pause_ns // 2 + _LEEWAY_NS
         for seen in self._seen.values():

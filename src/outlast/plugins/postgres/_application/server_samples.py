@@ -45,11 +45,13 @@ def channels_in(query: str) -> list[str]:
 
 
 class HeldSample(NamedTuple):
-    """What the program held on the newest primary.
+    """The program's listeners and advisory locks on the newest primary at one moment.
 
     Attributes:
-        listeners: How many sessions have ever shown LISTEN as their last query. No view lists the listeners.
-        channels: Those of the sessions that showed it twice in a row. Any other could be missed after a fault.
+        listeners: How many open sessions have ever shown LISTEN as their last query. PostgreSQL has no view of
+            listeners.
+        channels: The channels of each session that showed LISTEN in two consecutive samples. Other listeners are
+            omitted, because they could be missed after a fault.
         locks: The keys of the advisory locks that were held in the previous sample too.
     """
 
@@ -70,10 +72,10 @@ class _ServerState:
 
 
 class ServerSampler:
-    """Run ``sample`` for each node.
+    """Samples the program's listeners, locks and table statistics on the servers. Run ``sample`` for each node.
 
     Args:
-        is_programs: Tells the program's tables from those of the manager and of other workloads.
+        is_programs: Returns whether a table belongs to the program, and not to the manager or another workload.
     """
 
     def __init__(self, cluster: Cluster, is_programs: Callable[[str], bool]) -> None:
@@ -83,7 +85,10 @@ class ServerSampler:
         self._timeline = 1
         self.held: list[HeldSample] = []
         self.used_ns: defaultdict[tuple[PartKind, str], list[int]] = defaultdict(list)
-        """When each counter of a table had grown. PostgreSQL can publish that up to ten seconds late."""
+        """The times at which each read or write counter of a table was seen to grow.
+
+        PostgreSQL can publish these counters up to ten seconds late.
+        """
 
     async def sample(self, node: str) -> None:
         """Sample a server until cancelled."""

@@ -1,4 +1,4 @@
-"""One run of a user's program: its set-up, its start, and what is known about it at the end."""
+"""Manages one run of a user's program: its set-up, its start, and the results that are collected at the end."""
 
 from __future__ import annotations
 
@@ -64,11 +64,11 @@ _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-
 _CONFIRM_NS: Final = 2 * NS_PER_S
 _LEARN_S: Final = 5.0
 _LEARN_MAX_S: Final = 50.0
-"""Long enough to see a job three times that runs every 15 s."""
+"""The default limit on observing the program before the fault. It covers three runs of a job with a 15 s interval."""
 
 
 class ProgramSession:
-    """See ``outlast.workloads._programs.ProgramRun``."""
+    """One run of a user's program, from set-up to results. Implements ``outlast.workloads._programs.ProgramRun``."""
 
     def __init__(
         self, context: LoadContext, config: WorkerConfig, settings: ProgramSettings, tables: Tables
@@ -80,7 +80,8 @@ class ProgramSession:
         self._secrets = [
             form for secret in known_secrets(self._cluster) for form in (secret, quote(secret, safe=""))
         ]
-        # On an attached cluster, the WAL is out of reach and holds other applications' commits too.
+        # Only a lab's WAL is watched. On an attached cluster, it is out of reach and holds other applications'
+        # commits too.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
         self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
         self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
@@ -91,7 +92,10 @@ class ProgramSession:
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
         self._awaits_parts = False
-        """False if the user injects the faults, which a part's own pause must then not be taken for."""
+        """Whether to wait for each of the program's activities to recover.
+
+        It is False if the user injects the faults, because an activity's normal pause could be mistaken for a fault.
+        """
         self._answers: list[tuple[int, int]] = []
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
         self._secrets += http_settings.secrets(settings.http, self._variables)
@@ -157,7 +161,7 @@ class ProgramSession:
         await wait_until_whole(self._cluster, _CATCH_UP_S, frozenset())
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
-        """Wait for an acknowledged operation, or for commits at two moments: a single one may be part of start-up."""
+        """Wait for an acknowledged operation, or for commits at two different times (one may be only start-up)."""
         timeout_s, watch = self._settings.start_timeout or scaled(_START_TIMEOUT_S), self._watch
         deadline = now_ns() + timeout_s * NS_PER_S
         while True:
@@ -197,16 +201,16 @@ class ProgramSession:
             await asyncio.sleep(_POLL_S)
 
     async def _learn(self, first_fault_s: float | None) -> None:
-        """Observe the working program until its steady state will be known at the first fault."""
+        """Observe the running program for long enough that its steady state is known by the first fault."""
         activity, stated_s = self._activity, self._settings.learn
         if activity is None:
             return
-        # The commit that showed it to be working belongs to that state.
+        # Start a second early, so that the steady state includes the commit that showed the program to be working.
         activity.since_ns = now_ns() - NS_PER_S
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
         self._awaits_parts = is_planned
-        # A job at the stated interval must have run once more, and the servers must have published that.
+        # If ``learn`` is set, wait until a job with that interval has run again and the servers' statistics show it.
         await asyncio.sleep(stated_s + _CONFIRM_NS / NS_PER_S if stated_s else _LEARN_S * is_planned - lead_s)
         deadline = activity.since_ns + max(_LEARN_MAX_S, 3 * (stated_s or 0) + _LEARN_S) * NS_PER_S
         while is_planned and now_ns() < deadline and not (ops := self._recent_ops()).f_is(ENDED).any():
@@ -216,9 +220,10 @@ class ProgramSession:
         activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
 
     def last_ack_ns(self) -> int:
-        """Return when all parts of the program were last seen working. One that has exited is not waited for.
+        """Return the latest time by which every part of the program was seen working.
 
-        The answer is the earliest of the last two seconds, because an error takes that long to show in the logs.
+        A program that has exited is not waited for. In a lab with scheduled faults, this is the earliest result of
+        the last two seconds, because an error can take that long to appear in the logs.
         """
         ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
@@ -232,9 +237,10 @@ class ProgramSession:
         return min(worked_ns for _, worked_ns in self._answers)
 
     def _rarest_job_due_ns(self) -> int:
-        """Return by when a job at the stated interval has run after the fault, or 0 if none is stated.
+        """Return the time by which a job with the ``learn`` interval must have run after the fault, or 0 if unset.
 
-        A job that shares its process and its tables is not seen by itself, so the run must last that long.
+        A job that shares its process and tables with other work cannot be observed separately, so the run must last
+        that long.
         """
         if not (self._activity and self._settings.learn):
             return 0
@@ -250,17 +256,16 @@ class ProgramSession:
         return min([worked_ns, *(last_ns for last_ns, _ in parts)])
 
     def slack_ns(self, wanted_ns: int) -> int:
-        """Return how much longer than the limit to wait for the parts that have not worked since this time."""
+        """Return the extra time, beyond the usual limit, to wait for parts that have not worked since ``wanted_ns``."""
         parts = self._activity.last_seen() if self._activity else []
         slack_ns = min((slack_ns for last_ns, slack_ns in parts if last_ns < wanted_ns), default=0)
         if self._activity and now_ns() < (due_ns := self._rarest_job_due_ns() + _CONFIRM_NS):
-            return max(
-                slack_ns, due_ns - self._activity.fault_ns
-            )  # the interval may be longer than the limit
+            # Also wait for the rarest job, whose ``learn`` interval may be longer than the usual limit.
+            return max(slack_ns, due_ns - self._activity.fault_ns)
         return slack_ns
 
     async def drain(self) -> None:
-        """Stop the main process, and let the others finish its work before the drill's own queries run."""
+        """Stop the main process, and let the other processes finish its queued work before the drill's queries run."""
         settings = self._settings
         if settings.processes and settings.queries and (primary := (await self._cluster.view()).primary):
             self._drain_file.touch()
@@ -393,7 +398,7 @@ class ProgramSession:
                 yield f"the program's writes to the {kind} table{'s' * (len(names) > 1)} {joined(sorted(names))}"
 
     def _connection(self) -> str:
-        """Return what Outlast added to the program's own connection handling."""
+        """Return a description, for the report, of what Outlast added to the program's own connection handling."""
         timeouts = re.findall(
             r"\b(?:connect_timeout|tcp_user_timeout|keepalives_\w+)=[1-9]\d*", self._config.dsn
         )
@@ -408,5 +413,5 @@ class ProgramSession:
 
 
 def _first_failure(ops: Ops) -> str:
-    """Return how the first of a program's processes failed, or ""."""
+    """Return the error of the first of the program's processes that failed, or ""."""
     return next(filter(None, map(ops.error_text, np.flatnonzero(ops.f_is(ENDED)).tolist())), "")

@@ -15,7 +15,7 @@ Command = tuple[str, ...]
 
 
 class _Commands(Parameter):
-    """One command, or a list of commands."""
+    """A workload parameter that holds one command or a list of commands."""
 
     @property
     def expected(self) -> str:
@@ -30,7 +30,7 @@ class _Commands(Parameter):
 
 
 class _Named(Parameter):
-    """A mapping of names to text."""
+    """A workload parameter that maps names to text."""
 
     @property
     def expected(self) -> str:
@@ -58,7 +58,7 @@ class _NamedCommands(_Named):
 
 
 def _command(value: object) -> Command:
-    """Return the arguments of a list or of a line for the shell, or () for anything else."""
+    """Return the argv for a list of arguments or a shell command line, or () if the value is neither."""
     if isinstance(value, str) and value.strip():
         value = ["sh", "-c", value]
     is_valid = isinstance(value, list | tuple) and all(
@@ -147,7 +147,7 @@ PGBENCH: Final = (
 
 @dataclass(frozen=True, slots=True)
 class ProgramSettings:
-    """The values of the parameters above."""
+    """The parsed parameters of a workload that runs a user's program. See ``COMMAND`` and ``PGBENCH``."""
 
     argv: Sequence[str] = ()
     processes: Mapping[str, Command] = field(default_factory=dict)
@@ -200,6 +200,6 @@ class ProgramSettings:
 
     @property
     def queries(self) -> dict[str, str]:
-        """The user's queries by their keys."""
+        """The user's ``stored_ids`` and ``invariants`` queries, by their keys in the drill file."""
         ids = {"stored_ids": self.stored_ids} if self.stored_ids else {}
         return ids | {f"invariants.{name}": query for name, query in self.invariants.items()}

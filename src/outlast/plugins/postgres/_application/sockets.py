@@ -15,21 +15,24 @@ _INFO: Final = 2
 
 _HEADER: Final = struct.Struct("=IH10x")
 _SOCKET: Final = struct.Struct("=BB22x16s20xI4xI")
-"""Of inet_diag_msg: the family, the state, the peer's address, the bytes not yet acknowledged, and the inode."""
+"""The fields used from inet_diag_msg: family, state, peer address, unacknowledged bytes and inode."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
 _TCP_INFO: Final = struct.Struct("=44xI4xI72xQ16xII")
-"""Of tcp_info: the milliseconds since data was last sent and last received, the bytes received, and the data segments
-received and sent."""
+"""The fields used from tcp_info.
+
+They are the milliseconds since data was last sent and last received, the bytes received, and the numbers of data
+segments received and sent.
+"""
 
 
 class ClientSocket(NamedTuple):
-    """One connection.
+    """One TCP connection, with the kernel's counters.
 
     Attributes:
-        received: The segments with data so far. Most replies are one segment.
-        sent: The segments with data that it has sent.
-        is_waiting: Whether it is still connecting, or has sent data since it last received any.
-        is_unanswered: Whether the peer's kernel has yet to acknowledge that.
+        received: The number of data segments received so far. Most replies are one segment.
+        sent: The number of data segments sent so far.
+        is_waiting: Whether the socket is still connecting, or has sent data since it last received any.
+        is_unanswered: Whether the peer's kernel has not yet acknowledged the connection request or the sent data.
     """
 
     inode: int
@@ -45,7 +48,7 @@ def tcp_connections() -> list[ClientSocket]:
     """Return the connections that are open or opening. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(2)
-        # Java connects to an IPv4 address through an IPv6 socket.
+        # List IPv6 sockets too, because Java uses them to connect to IPv4 addresses.
         messages = [*_dump(kernel, socket.AF_INET), *_dump(kernel, socket.AF_INET6)]
     return [_connection(message) for message in messages]
 

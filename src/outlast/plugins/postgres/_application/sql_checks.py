@@ -49,7 +49,7 @@ def _reason(error: Exception) -> str:
 
 
 async def check_queries(cluster: Cluster, node: str, workload: str, settings: ProgramSettings) -> None:
-    """Raise ConfigError for a query that is malformed. The program may yet create the tables that it reads."""
+    """Raise ConfigError for a malformed query. Other errors are ignored, as the program may create its tables later."""
     for key, query in settings.queries.items():
         try:
             await _column(cluster, node, query, "0")
@@ -86,7 +86,7 @@ async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection
 
 
 async def check_invariant(cluster: Cluster, node: str, name: str, query: str) -> Invariant:
-    """Return whether a query returns true, in each of its rows."""
+    """Run an invariant's query. The invariant holds if every row is true."""
     try:
         values = await _column(cluster, node, query)
     except (psycopg.Error, OSError) as error:
@@ -106,11 +106,14 @@ async def wait_until_drained(
     acked: Callable[[], Collection[str]],
     pause_ns: int,
 ) -> bool:
-    """Wait until the drill's queries pass, or no longer get closer to that. Return False if they still did at the end.
+    """Wait until the drill's queries pass or their results stop changing.
 
     Args:
         acked: Returns the IDs that the program has acknowledged so far.
-        pause_ns: For how long one of its workers may pause.
+        pause_ns: The longest normal pause of one of the program's workers.
+
+    Returns:
+        False if the results were still changing when the time limit was reached.
     """
     began_ns = progress_ns = now_ns()
     previous = None

@@ -1,4 +1,4 @@
-"""Names the tables in a WAL record, and tells the program's commits from everyone else's by them."""
+"""Resolves the relations in WAL records to table names, and uses the names to identify the program's commits."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _MIGRATIONS: Final = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
-"""The tables in which migration tools keep their state. A table that only has a similar name is the program's."""
+"""The tables in which migration tools keep their state.
+
+A table that only has a similar name counts as the program's own.
+"""
 _MESSAGES_NAME: Final = "logical messages"
 _PROBE_TABLE: Final = "outlast_connections"
 _UNNAMED: Final = "a table that no longer exists"
@@ -45,7 +48,10 @@ _FIRST_NORMAL_OID: Final = 16384
 
 
 def _is_created(relation: Relation) -> bool:
-    """Return whether it is newer than initdb. Autovacuum also writes to the catalogs of template databases."""
+    """Return whether a relation was created after initdb.
+
+    This excludes the catalogs of template databases, to which autovacuum also writes.
+    """
     return relation[0] > 0 and relation[1] >= _FIRST_NORMAL_OID
 
 
@@ -54,14 +60,14 @@ class Author(Enum):
 
     PROGRAM = auto()
     SCHEMA = auto()
-    """Anyone: it changed only system catalogs, as DDL and TRUNCATE do."""
+    """The author is unknown: the commit changed only system catalogs, as DDL and TRUNCATE do."""
     PROBE = auto()
     OTHER = auto()
     """Another workload, the manager or autovacuum."""
 
 
 class Written(NamedTuple):
-    """What a commit wrote. changes: see ``ProgramRecord.changes``."""
+    """The author of a commit and the tables that it wrote. For ``changes``, see ``ProgramRecord.changes``."""
 
     author: Author
     tables: tuple[str, ...] = ()
@@ -69,15 +75,15 @@ class Written(NamedTuple):
 
     @property
     def is_work(self) -> bool:
-        """Whether it is the program's, and not a migration tool's bookkeeping."""
+        """Whether the program made the commit, and it is not a migration tool's bookkeeping."""
         return self.author is Author.PROGRAM and not any(map(_MIGRATIONS.fullmatch, self.tables))
 
 
 class Tables:
-    """Every table that was seen during a run, also if it was dropped or lost later.
+    """The names of all tables that were seen during a run, including those that were dropped or lost later.
 
     Args:
-        database: The application's. Tables of other databases are named with theirs.
+        database: The application's database. Tables in other databases get their database's name as a suffix.
         others: The tables of the drill's other workloads.
         only: The program's tables, if they are known.
     """
@@ -92,11 +98,11 @@ class Tables:
         self.foreign: set[str] = set()
 
     def unknown(self, relations: frozenset[Relation]) -> set[Relation]:
-        """Return those that have no name yet."""
+        """Return the relations, among those created after initdb, whose names are not known yet."""
         return {relation for relation in relations if _is_created(relation) and relation not in self._names}
 
     async def refresh(self, cluster: HasServers, node: str) -> None:
-        """Read the names from a server. Raises psycopg.Error and OSError."""
+        """Read the table names from a server. Raises psycopg.Error and OSError."""
         timeout_s = scaled(_TIMEOUT_S)
         async with await cluster.connect(node, timeout_s=timeout_s) as connection:
             databases = await fetch_within(connection, _DATABASES, timeout_s)
@@ -121,7 +127,7 @@ class Tables:
                     (self.foreign if is_foreign else self.unlogged).add(name)
 
     def written(self, changes: frozenset[Change]) -> Written:
-        """Return who made these changes, and those among them that are to the program's tables."""
+        """Return the author of a commit with these changes, and its changes to the program's tables."""
         named = [
             (kind, relation, self._names.get(relation, _UNNAMED))
             for kind, relation in changes
@@ -131,7 +137,7 @@ class Tables:
         if _PROBE_TABLE in names:
             return Written(Author.PROBE)
         if tables := sorted(filter(self.is_programs, names)):
-            # An update of a long value inserts and deletes TOAST rows.
+            # Ignore TOAST relations here, because an update of a long value shows there as inserts and deletes.
             kinds = {
                 f"{kind} {name}"
                 for kind, relation, name in named
@@ -143,7 +149,7 @@ class Tables:
         return Written(Author.OTHER)
 
     def is_programs(self, name: str) -> bool:
-        """Return whether a table is the program's."""
+        """Return whether a table belongs to the user's program."""
         if self._only:
             return name in self._only
         return not (name in self._others or _BACKGROUND.fullmatch(name) or _CATALOG.fullmatch(name))

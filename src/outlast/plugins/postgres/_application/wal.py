@@ -15,9 +15,9 @@ PAGE_BYTES: Final = 8192
 Relation = tuple[int, int]
 """The OID of a database (0 for shared catalogs), and a file number in it."""
 Change = tuple[str, Relation]
-"""What was done to the rows of a relation: "insert", "update" or "delete"."""
+"""A change to a relation's rows: the operation ("insert", "update" or "delete") and the relation."""
 MESSAGES: Final = -1
-"""The file number that stands for the transactional logical messages of a database."""
+"""A placeholder file number that represents a database's transactional logical messages as a relation."""
 
 _PAGE: Final = struct.Struct("=HHIQI")
 _RECORD: Final = struct.Struct("=II8xBB6x")
@@ -36,10 +36,17 @@ _ROW_CHANGES: Final = {
     (_HEAP, 0x40): "update",
     (_HEAP2, 0x50): "insert",
 }
-"""INSERT, DELETE, UPDATE, HOT_UPDATE and MULTI_INSERT. Row locks and vacuum change no data."""
+"""Maps the WAL record types INSERT, DELETE, UPDATE, HOT_UPDATE and MULTI_INSERT to operations.
+
+Row locks and vacuum are omitted, because they change no data.
+"""
 _COMMIT, _PREPARE, _COMMIT_PREPARED, _ABORT_PREPARED = 0x00, 0x10, 0x30, 0x40
 _HEADER_BYTES: Final = {252: 5, 253: 3, 254: 5, 255: 2}
-"""By ID: the top-level transaction, the replication origin, and the long and the short length of the main data."""
+"""The size of each special header in a WAL record, by block ID.
+
+The IDs stand for the top-level transaction, the replication origin, and the long and short forms of the main data
+length.
+"""
 _EPOCH_2000_US: Final = 946_684_800_000_000
 
 
@@ -47,9 +54,9 @@ class Commit(NamedTuple):
     """The record of a COMMIT, a PREPARE TRANSACTION or a COMMIT PREPARED.
 
     Attributes:
-        lsn: Where it ends.
-        clock_ns: The server's wall clock.
-        xids: The transaction, followed by its subtransactions.
+        lsn: The position at which the record ends.
+        clock_ns: The record's timestamp, by the server's wall clock.
+        xids: The ID of the transaction, followed by the IDs of its subtransactions.
         prepare: The PREPARE TRANSACTION that a COMMIT PREPARED completes.
     """
 
@@ -61,12 +68,15 @@ class Commit(NamedTuple):
 
     @property
     def relations(self) -> frozenset[Relation]:
-        """The relations that it changed."""
+        """The relations that the transaction changed."""
         return frozenset(relation for _, relation in self.changes)
 
 
 def is_page(page: bytes, lsn: int) -> bool:
-    """Return whether these bytes begin the page at lsn. A recycled file still holds pages of an earlier position."""
+    """Return whether ``page`` starts with the header of the WAL page at ``lsn``.
+
+    The check is needed because a recycled WAL file still holds pages from an earlier position.
+    """
     return len(page) >= _PAGE.size and _PAGE.unpack_from(page)[3] == lsn
 
 
@@ -90,11 +100,14 @@ class Decoder:
         """Where the last record that was read ends."""
 
     def records(self, start: int, end: int) -> Iterator[bytes]:
-        """Yield the complete records that end after start and by end. Start need not be where a record begins."""
+        """Yield the complete records that end after ``start`` and no later than ``end``.
+
+        ``start`` does not have to be on a record boundary.
+        """
         partial: bytes | None = None
         for base in range(start - start % PAGE_BYTES, end, PAGE_BYTES):
             page = self._read(base)[: end - base]
-            if not is_page(page, base):  # the rest of a file after pg_switch_wal()
+            if not is_page(page, base):  # skip the unused rest of a file after pg_switch_wal()
                 partial = None
                 continue
             self._magic, flags, _, _, remaining = _PAGE.unpack_from(page)
@@ -145,9 +158,8 @@ class Decoder:
 
     def _first_relation(self, record: bytes) -> Relation:
         at = _RECORD.size + 4
-        if (
-            record[_RECORD.size + 1] & 0x10
-        ):  # a page image, whose header is longer if it has a compressed hole
+        if record[_RECORD.size + 1] & 0x10:
+            # The block has a page image. Its header is longer if the image is compressed and has a hole.
             image = record[at + 4]
             is_compressed = image & (0x1C if self._magic >= _MAGIC_15 else 0x02)
             at += 7 if image & 1 and is_compressed else 5
@@ -161,9 +173,9 @@ class Decoder:
         children = ()
         if details & 0x02:
             children = struct.unpack_from(f"={_U32.unpack_from(record, at)[0]}I", record, at + 4)
-        if (
-            details & 0x10
-        ):  # a prepared transaction's ID follows subtransactions, files, statistics and invalidations
+        if details & 0x10:
+            # This is a prepared transaction. Its ID comes after the subtransactions, files, statistics and
+            # invalidations.
             for flag, size in (
                 (0x02, 4),
                 (0x04, 12),

@@ -29,7 +29,7 @@ class WalDirectory:
     system_id: int = 0
 
     def read(self, timeline: int, lsn: int, size: int = PAGE_BYTES) -> bytes:
-        """Return up to size bytes from one file, or none if it cannot be read."""
+        """Return up to ``size`` bytes at ``lsn`` from one segment file, or no bytes if the file cannot be read."""
         name = f"{timeline:08X}{lsn >> 32:08X}{(lsn & 0xFFFFFFFF) // self.segment_bytes:08X}"
         try:
             with (self.path / name).open("rb", buffering=0) as file:
@@ -38,7 +38,11 @@ class WalDirectory:
             return b""
 
     def read_history(self, starts: Sequence[tuple[int, int]], lsn: int) -> bytes:
-        """Return a page from the file that recovery would use. starts: each timeline with its first position."""
+        """Return the page at ``lsn`` from the segment file that recovery would use.
+
+        Args:
+            starts: Each timeline of the server's history, with its first LSN.
+        """
         size = self.segment_bytes
         return self.read(max(timeline for timeline, start in starts if start // size <= lsn // size), lsn)
 
@@ -56,7 +60,7 @@ class WalDirectory:
 
 
 class WalCopy:
-    """What one server wrote on one timeline, from ``start`` to ``end``. It is kept in a file without a name."""
+    """A copy of the WAL that one server wrote on one timeline, from ``start`` to ``end``, in a temporary file."""
 
     def __init__(self, source: WalDirectory, timeline: int, start: int, folder: Path) -> None:
         self.source = source
@@ -85,7 +89,7 @@ class WalCopy:
             self._grow(self.end + len(data))
 
     def extend_to_last_record(self) -> bool:
-        """Copy all that a server has written. Return False if its files no longer continue this copy."""
+        """Copy the WAL up to the last complete record. Return False if the server's files no longer match this copy."""
         first = lsn = max(self._base, (self.end - 1) // PAGE_BYTES * PAGE_BYTES)
         page = self.source.read(self.timeline, lsn)
         if not page or not page.startswith(self.page(lsn)):
@@ -99,7 +103,8 @@ class WalCopy:
                     break
             else:
                 break
-            self._write(lsn, self.source.read(self.timeline, lsn))  # it may have filled up since it was read
+            # Reread the page, which may have filled up.
+            self._write(lsn, self.source.read(self.timeline, lsn))
             lsn = following
         decoder = Decoder(lambda at: os.pread(self._file.fileno(), PAGE_BYTES, at - self._base))
         for _ in decoder.records(first, lsn + PAGE_BYTES):
@@ -109,9 +114,11 @@ class WalCopy:
         return True
 
     def shared_until(self, read: Callable[[int], bytes], start: int, *, skip_missing: bool) -> int:
-        """Return the first position from start on at which other WAL differs from this copy, or else ``end``.
+        """Return the first LSN from ``start`` on at which another WAL differs from this copy, or ``end`` if none does.
 
-        skip_missing: whether pages that are not there count as equal, because a checkpoint may have removed them.
+        Args:
+            read: Returns the other WAL's page at an LSN.
+            skip_missing: Whether missing pages count as equal, because a checkpoint may have removed them.
         """
         for lsn in range(max(self._base, start - start % PAGE_BYTES), self.end, PAGE_BYTES):
             mine, other = self.page(lsn), read(lsn)

@@ -1,4 +1,4 @@
-"""Follows a program's commits on the servers: roughly while it runs, and completely afterwards."""
+"""Follows a program's commits on the servers: a sample of them while it runs, and all of them afterwards."""
 
 from __future__ import annotations
 
@@ -28,13 +28,19 @@ from outlast.workloads.config import WorkerConfig
 
 _START_TIMEOUT_S: Final = 20.0
 _LIVE_COMMITS_MAX: Final = 10
-"""For each interval. Decoding more while the program runs would take its CPU time."""
+"""The most commits that are decoded per sampling interval during the run. More would take CPU time from the program."""
 _REFRESH_S: Final = 0.25
 _STOP_NS: Final = 1_000_000_000
 
 
 class Measured(NamedTuple):
-    """All commits. unrecorded, skips_standby: see ``TermCommits``. gaps: why some may be missing."""
+    """The commits that were decoded from the WAL after a run.
+
+    Attributes:
+        unrecorded: The number of transactions that were visible but had not reached the WAL when a server stopped.
+        gaps: The reasons why some commits may be missing.
+        skips_standby: Whether the program's sessions did not wait for a standby, despite the server's settings.
+    """
 
     transactions: list[Transaction]
     unrecorded: int
@@ -43,11 +49,12 @@ class Measured(NamedTuple):
 
 
 class CommitWatch:
-    """Samples the servers between ``start`` and ``stop``.
+    """Follows the program's commits by sampling the primaries and copying their WAL between ``start`` and ``stop``.
 
     Args:
-        config: The program's worker. Its last process number is used for the commits.
-        on_primary: Is called with each node that becomes the newest primary.
+        config: The configuration of the program's worker. The commits are recorded under the logical client number
+            that follows the worker's own numbers.
+        on_primary: Called with each node that becomes the newest primary.
     """
 
     def __init__(
@@ -66,10 +73,13 @@ class CommitWatch:
         self.tables = tables
         self.sampler = PrimarySampler(cluster, Path(config.ops_folder).parent)
         self.work_ns: defaultdict[str, list[int]] = defaultdict(list)
-        """By table, the intervals in which the program was seen to commit."""
+        """The times at which the program was seen to commit, by table.
+
+        There is at most one per primary and sampling interval.
+        """
 
     async def start(self) -> None:
-        """Return once the primary's WAL is being copied. Raises HarnessError."""
+        """Start sampling, and return once the primary's WAL is being copied. Raises HarnessError."""
         self._tasks = [
             asyncio.create_task(self.sampler.sample(node.name)) for node in self._cluster.spec.nodes
         ]
@@ -91,7 +101,7 @@ class CommitWatch:
 
     async def stop(self) -> None:
         """Stop sampling."""
-        await asyncio.sleep(2 * INTERVAL_S)  # a sample after the last commit
+        await asyncio.sleep(2 * INTERVAL_S)  # allow one more sample after the last commit
         self._stopped_ns = now_ns()
         for task in self._tasks:
             task.cancel()
@@ -106,7 +116,7 @@ class CommitWatch:
             term.wal.close()
 
     async def measure(self, history: History) -> Measured:
-        """Decode all that was copied. Without a final read, every commit counts as having survived."""
+        """Decode all of the copied WAL. Without a final read, every commit counts as having survived."""
         gaps = list(self._gaps(history))
         if history.final is not None and (trouble := await self._refresh(history.final.primary)):
             gaps.append(f"the names of the tables could not be read ({trouble})")

@@ -38,11 +38,15 @@ VARIABLE: Final = "OUTLAST_APPLICATION"
 HOSTS_FILE: Final = "application-hosts"
 DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
-"""Two files beside the worker's configuration. Once the first exists, the main process stops, and the others go on."""
+"""The suffixes of two files beside the worker's configuration.
+
+The drain file tells the worker to stop the main process and keep the others running. The sample file receives the
+process samples.
+"""
 
 
 class Application(TypedDict):
-    """What the worker runs. runtime: the lab's, or "" on the user's own machine."""
+    """The commands and settings that the worker runs. ``runtime`` is the lab's runtime, or "" outside a lab."""
 
     env: dict[str, str]
     stated_variables: list[str]
@@ -72,7 +76,7 @@ def _follow_hosts() -> None:
 
 def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, stated: list[str]) -> None:
     """Give the application its /etc/hosts, and let it write to its directory and to the user's caches."""
-    if runtime == "docker":  # a container may not mount, but that file is its own
+    if runtime == "docker":  # a container cannot mount, but its /etc/hosts is private and can be overwritten
         _copy_hosts()
         threading.Thread(target=_follow_hosts, daemon=True).start()
     else:
@@ -80,7 +84,7 @@ def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, state
         syscalls.mount("none", "/", None, syscalls.MS_REC | syscalls.MS_PRIVATE)
         syscalls.mount(HOSTS_FILE, "/etc/hosts", None, syscalls.MS_BIND)
         for folder in {config.folder, env.get("HOME", "/")} - {"/"}:
-            with contextlib.suppress(OSError):  # it is hidden, or read-only for the user too
+            with contextlib.suppress(OSError):  # the directory is hidden, or is read-only for the user too
                 syscalls.mount(folder, folder, None, syscalls.MS_BIND | syscalls.MS_REC)
                 syscalls.set_read_only(folder, False, recursive=False)
     for name in ("HOME", "TMPDIR", "XDG_RUNTIME_DIR"):
@@ -89,7 +93,10 @@ def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, state
 
 
 def _keep_silent(addresses: list[str]) -> None:
-    """Keep ARP from finding out that these hosts are gone. Behind a cloud's router, nothing reports that either."""
+    """Pin the ARP entries of these hosts, so that connections to a dead host hang instead of failing quickly.
+
+    This matches a cloud network, where the router does not report a dead host either.
+    """
     with contextlib.closing(RtNetlink()) as netlink:
         for address in addresses:
             netlink.pin_neighbour(socket.if_nametoindex("eth0"), address, hardware_address(address))
@@ -108,7 +115,7 @@ def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
 
 @contextlib.contextmanager
 def _sending_requests(config: WorkerConfig, application: Application, env: dict[str, str]) -> Iterator[None]:
-    """Send the drill's HTTP requests during the block. They are recorded like those of one more process."""
+    """Send the drill's HTTP requests during the block. They are recorded as if an extra process made them."""
     if not application["http"]:
         yield
         return
@@ -162,7 +169,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
                 time.sleep(POLL_S)
         if not stopped.is_set():
             running.append(threads.submit(workers[0].run))
-            # These poll, because a signal that another thread receives does not wake this one.
+            # These loops poll, because a signal that another thread receives does not wake this thread.
             with _sending_requests(config, application, env):
                 while not stopped.is_set() and not drain.exists():
                     time.sleep(POLL_S)

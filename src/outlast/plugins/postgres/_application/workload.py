@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 
 
 class ApplicationWorkload(ProgramWorkload):
-    """See ``outlast.workloads._programs.RunsProgram``. Workers import this, so the runner's code is imported late."""
+    """A workload that runs a user's program. Implements ``outlast.workloads._programs.RunsProgram``.
+
+    Worker processes import this module, so the methods import the runner's code only when they are called.
+    """
 
     worker_module: ClassVar[str] = "outlast.plugins.postgres._application.worker"
     checkers: ClassVar[tuple[str, ...]] = (
@@ -58,7 +61,10 @@ class ApplicationWorkload(ProgramWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return its one worker. The program runs in the user's directory, or in a copy if the lab cannot see that."""
+        """Return the configuration of the workload's only worker.
+
+        The program runs in the user's directory, or in a copy if the lab cannot see that directory.
+        """
         from psycopg.conninfo import make_conninfo
 
         from outlast.plugins.postgres._application.environment import PRIMARY_NAME
@@ -76,12 +82,16 @@ class ApplicationWorkload(ProgramWorkload):
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
         if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:
             config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))
-        return [replace(config, drain_s=2 * settings.stop_timeout)]  # the main process first, then the others
+        # Twice the timeout: the main process stops first, and then the others.
+        return [replace(config, drain_s=2 * settings.stop_timeout)]
 
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
-        """Move the probe's table to a schema of its own: Flyway and Prisma refuse to migrate one that is not empty."""
+        """Add the connection probe, and in a lab move its table to a separate schema.
+
+        Flyway and Prisma refuse to migrate a schema that is not empty.
+        """
         from outlast.plugins.postgres.clients.sql_load import create_tables
         from outlast.systems.safety import ConfinesLoad
 
@@ -89,7 +99,8 @@ class ApplicationWorkload(ProgramWorkload):
         if not isinstance(context.cluster, ConfinesLoad):
             table = config.probe_table
             move = f"CREATE SCHEMA IF NOT EXISTS outlast; DROP TABLE IF EXISTS outlast.{table}; "
-            with contextlib.suppress(ClusterError):  # the application's user may not create schemas
+            # The application's user may lack the right to create schemas.
+            with contextlib.suppress(ClusterError):
                 await create_tables(self, context.cluster, [f"{move}ALTER TABLE {table} SET SCHEMA outlast"])
                 return replace(config, probe_table=f"outlast.{table}")
         return config
