@@ -1,1 +1,1 @@
-"""States a deployment's effective settings as clusters for the catalogs of failures and remedies, and edits them."""
+"""Converts a deployment's effective settings into cluster specs for the failure and remedy catalogs, and edits them."""

@@ -1,4 +1,4 @@
-"""``DeployedCluster``: a deployment in the terms of a cluster file, under any manager."""
+"""``DeployedCluster`` describes a deployment with the keys of a cluster file, for any manager."""
 
 from __future__ import annotations
 
@@ -28,13 +28,14 @@ from outlast.plugins.postgres.servers._standby_names import standby_names
 
 
 class DeployedCluster:
-    """Holds only what the catalogs of failures and remedies read. A manager's subclass adds its own settings.
+    """A deployment of the user's files, expressed as the cluster specs that the failure and remedy catalogs need.
 
-    No lab runs these clusters. Their values are the effective ones, and stay within what a cluster file accepts.
+    The specs hold only what those catalogs read, and no lab runs them. Their values are the deployment's effective
+    settings, clamped to what a cluster file accepts. Each manager's subclass adds its specific settings.
 
     Args:
-        system: The manager's.
-        hosts: Those that run PostgreSQL. The first starts as the primary.
+        system: The name of the cluster manager.
+        hosts: The hosts that run PostgreSQL. The first node among them starts as the primary.
     """
 
     def __init__(self, system: str, deployment: Deployment, hosts: Sequence[str]) -> None:
@@ -43,7 +44,7 @@ class DeployedCluster:
         self.hosts = [host for host in hosts if self.is_node(host)] or list(hosts)
 
     def specs(self) -> list[ClusterSpec]:
-        """Return the cluster once for each node, as if all had that node's settings. The primary's comes first."""
+        """Return one spec per node, in which all nodes have that node's settings. The primary's spec comes first."""
         return [ClusterSpec(**self._shared_keys, **self._keys_on(host)) for host in self.hosts]
 
     def editors(self) -> list[DeployedEditor]:
@@ -77,7 +78,7 @@ class DeployedCluster:
         return self.deployment.plain_servers.get(host, ServerFiles()).parameters
 
     def sync_keys(self, host: str) -> dict[str, Any]:
-        """Return how commits wait while a node is the primary."""
+        """Return the cluster file's synchronous replication keys that apply while ``host`` is the primary."""
         names = standby_names(self.parameters_on(host)[STANDBY_NAMES].text)
         if not names.count:
             return {"sync": "off"}
@@ -111,7 +112,8 @@ class DeployedCluster:
 
     def _keys_on(self, host: str) -> dict[str, Any]:
         parameters = parameter_values(self.parameters_on(host))
-        if host == self.hosts[0] and (standbys := self.hosts[1:]):  # this one has no effect on a primary
+        # The replay delay has no effect on a primary, so use the standbys' value.
+        if host == self.hosts[0] and (standbys := self.hosts[1:]):
             parameters[REPLAY_DELAY] = longest_replay_delay(map(self.parameters_on, standbys))
         return {
             "postgresql": {"parameters": parameters},
@@ -121,7 +123,7 @@ class DeployedCluster:
         }
 
     def unused_names(self, prefix: str, wanted: int) -> list[str]:
-        """Return names that no host has, for members that a cluster file puts on hosts of their own."""
+        """Return ``wanted`` names that no host uses, for members that need a host of their own in a cluster file."""
         taken = {host.name for host in self.deployment.stack.hosts}
         names = (name for number in count(1) if (name := f"{prefix}-{number}") not in taken)
         return [next(names) for _ in range(wanted)]

@@ -12,20 +12,23 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, NotEditableErr
 
 
 class DeployedEditor(ConfigEditor, ABC):
-    """Changes each setting where the program reads it. List it before the program's general editor as a base class.
+    """An editor that changes each setting in the file from which the program takes its effective value.
+
+    In a subclass, list this class before the program's general editor among the base classes.
 
     Attributes:
-        files: The program's own files, which ``follow_up`` gets. An edit may also change one that they include.
+        files: The program's main files, which are passed to ``follow_up``. An edit may also change a file that they
+            include.
     """
 
     files: Sequence[str]
 
     @abstractmethod
     def file_edits(self, change: SettingsChange) -> Iterable[tuple[str, Edit]]:
-        """Yield each edit with its file, in order. The file is "" if only the lab has it."""
+        """Yield each edit with its file, in order. The file is "" if Outlast generated it for the lab."""
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield the only way to make the change."""
+        """Yield one candidate: the new text of every file that ``file_edits`` changes."""
         texts: dict[str, str] = {}
         for file, edit in self.file_edits(change):
             if not file:
@@ -36,7 +39,10 @@ class DeployedEditor(ConfigEditor, ABC):
 
 
 def _name_in_diff(file: str, change: SettingsChange) -> str:
-    """Add a file to those that the diffs start from. All links to one file get the same name."""
+    """Add a file to the snapshot that diffs are based on, and return its name there.
+
+    All links to a file share a name.
+    """
     with change.snapshot.active():
         Source.read(file)
     return change.snapshot.names[os.path.realpath(file)]

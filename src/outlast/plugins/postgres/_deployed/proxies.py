@@ -25,11 +25,14 @@ from outlast.plugins.postgres.editing.haproxy import HaproxyEditor
 
 _COUNT_MAX: Final = 1_000_000
 _TIME_MAX_S: Final = 86_400
-"""The section ``haproxy`` has narrower ranges than HAProxy."""
+"""An upper limit for imported times, because a cluster file's ``haproxy`` section accepts less than HAProxy does."""
 
 
 def haproxy_section(proxies: Sequence[HaproxyConfig]) -> dict[str, JsonValue]:
-    """Return the health checks of the backends for writes, or {} if no backend leads to the cluster."""
+    """Return a cluster file's ``haproxy`` section with the write backends' health check settings.
+
+    The result is {} if no backend leads to the cluster.
+    """
     backends = [backend for proxy in proxies for backend in proxy.write_backends or proxy.backends]
     servers = [server for backend in backends for server in backend.servers]
     if not servers:
@@ -50,14 +53,14 @@ def haproxy_section(proxies: Sequence[HaproxyConfig]) -> dict[str, JsonValue]:
 
 
 def _check_timeout_s(backend: HaproxyBackend) -> float:
-    """Without ``timeout check``, a check may take as long as ``inter``."""
+    """Return a backend's check timeout: ``timeout check`` if it is set, or else the longest ``inter``."""
     line = backend.section.last("timeout", "check")
     stated_s = seconds_of(line.word_after("check")) if line else None
     return stated_s or max(CheckTiming.of(server).inter_s for server in backend.servers)
 
 
 def pgbouncer_section(poolers: Sequence[PgbouncerConfig]) -> dict[str, JsonValue]:
-    """Return how long the poolers wait after a failed login, or {} if there are none."""
+    """Return a cluster file's ``pgbouncer`` section with the longest ``server_login_retry``, or {} without poolers."""
     if not poolers:
         return {}
     return {"server_login_retry": f"{max(pooler.login_retry_s for pooler in poolers):g}"}
@@ -68,14 +71,14 @@ class DeployedHaproxyEditor(DeployedEditor, HaproxyEditor):
 
     def __init__(self, proxies: Sequence[HaproxyConfig]) -> None:
         sections = (backend.section for proxy in proxies for backend in proxy.backends)
-        # Several hosts may have the same file.
+        # Deduplicate by real path and line, because several hosts may share a file.
         self._backends = {
             (os.path.realpath(backend.at.file), backend.at.line): backend for backend in sections
         }
         self.files = [backend.at.file for backend in self._backends.values() if backend.at.file]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Edit the lines of each backend."""
+        """Yield the edits of each backend's lines, each with its file."""
         if change.named("haproxy"):
             for at, edit in edits_of_backends(self._backends.values(), change):
                 yield at.file, edit
@@ -89,7 +92,7 @@ class DeployedPgbouncerEditor(DeployedEditor, PgbouncerEditor):
         self.files = [pooler.file.file for pooler in poolers]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set the general settings of every pooler."""
+        """Yield the edits that change the general settings of every PgBouncer."""
         for pooler in self._poolers:
             for name, value in change.named("pgbouncer").items():
                 edit = partial(with_general_setting, name=name, value=plain_value(value))

@@ -18,7 +18,7 @@ REPLAY_DELAY: Final = "max_standby_streaming_delay"
 
 
 def longest_replay_delay(servers: Iterable[FileSettings]) -> str:
-    """Return the longest time for which a query may block replay on any of some servers."""
+    """Return the longest ``max_standby_streaming_delay`` among ``servers``. A negative value means no limit."""
 
     def milliseconds(delay: str) -> float:
         number = as_number(delay, "ms") or 0
@@ -28,14 +28,21 @@ def longest_replay_delay(servers: Iterable[FileSettings]) -> str:
 
 
 class DeployedServerEditor(DeployedEditor, PostgresqlEditor):
-    """Changes postgresql.conf, a file that it includes, or postgresql.auto.conf. servers: the parameters of each."""
+    """Changes postgresql.conf, a file that it includes, or postgresql.auto.conf.
+
+    Args:
+        servers: The parameters of each server.
+    """
 
     def __init__(self, servers: Sequence[FileSettings]) -> None:
         self._servers = servers
         self.files = [server.root.file for server in servers if server.root.file]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set the parameters on every server. Each keeps its own list of synchronous standbys."""
+        """Yield the edits that set the parameters on every server.
+
+        Each server keeps its list of synchronous standbys.
+        """
         for server in self._servers:
             for name, value in changed_parameters(change, _listed_on(server)).items():
                 yield server[name].file, server[name].set_to(value)
