@@ -1,4 +1,4 @@
-"""What the failures of this package ask of a ``FailureCatalog``."""
+"""The interface that this package's failure builders need from a ``FailureCatalog``."""
 
 from __future__ import annotations
 
@@ -65,4 +65,4 @@ class ClusterCatalog(Protocol):
         checks: Mapping[str, JsonValue],
         **options: JsonValue,
     ) -> FailureMode:
-        """Return a failure that must not lose any write."""
+        """Build a failure whose drill checks for lost writes and split brain, in addition to ``checks``."""

@@ -1,4 +1,4 @@
-"""What decides, besides the manager's timeouts, which failures apply to a cluster."""
+"""The properties of a cluster, other than the manager's timeouts, that decide which failures apply to it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 
 CONNECTIONS_MAX: Final = 500
-"""Each occupied slot is a process on this machine."""
+"""The largest ``max_connections`` that a lab will exhaust, because each connection is a process on this machine."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -17,13 +17,13 @@ class Circumstances:
     """A cluster's hosts, archive and load.
 
     Attributes:
-        other_hosts: The hosts without a node that lose power when everything does.
+        other_hosts: The hosts without a database node that also lose power in a total power failure.
         lease_s: How long the primary's lease in the DCS lasts.
         vrrp_hosts: The hosts that share a virtual address through keepalived.
         advert_s: How often the holder of that address advertises it.
         has_own_disks: Whether the lab can fill one node's disk.
         slots_obstacle: Why the lab cannot occupy the primary's connection slots, or "".
-        wal_bytes_per_s: The rate that ``outlast collect`` saw on the primary, or 0.
+        wal_bytes_per_s: The WAL rate that ``outlast collect`` saw on the primary, or 0.
     """
 
     other_hosts: tuple[str, ...] = ()
@@ -38,7 +38,7 @@ class Circumstances:
 
 
 def stated_circumstances(spec: ClusterSpec, parameters: Mapping[str, str]) -> Circumstances:
-    """Return what a cluster file and the primary's parameters state."""
+    """Return the circumstances that follow from a cluster file and the primary's parameters."""
     nodes = {node.name for node in spec.nodes}
     slots = parameters.get("max_connections", "")
     obstacle = ""

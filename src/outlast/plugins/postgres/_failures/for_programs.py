@@ -22,18 +22,21 @@ from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 ALLOWANCE_S: Final = 30.0
-"""Without an RTO, a program may take this much longer than the cluster. A JVM caches an address for so long."""
+"""How much longer than the cluster a program may take to recover if no RTO is set. It equals a JVM's DNS cache time."""
 _DOWN_S: Final = 3
 _COMMIT_WAIT_S: Final = 20
 _READ_ONLY_MIN_S: Final = 10.0
-"""A pool must reach the standby even if it pauses between attempts, as HikariCP does for up to 5 s."""
+"""The minimum time for which the endpoint keeps pointing to the read-only old primary.
+
+A pool must reach that node even if it pauses between attempts, as HikariCP does for up to 5 s.
+"""
 _ADDED_PROXY: Final = "haproxy"
-"""For a cluster without a proxy. Unlike a pooler, it changes nothing about a session."""
+"""The proxy that is added to a cluster that has none. Unlike a pooler, HAProxy does not change how sessions behave."""
 _LOST_REPLY: Final = "A commit succeeds, but its acknowledgement is lost"
 
 
 class ProgramCatalog:
-    """The list for one program on one cluster.
+    """The failures to test for one program on one cluster.
 
     Args:
         template: A drill whose workload is the program.
@@ -55,7 +58,7 @@ class ProgramCatalog:
         self._endpoint = endpoint_of(spec)
 
     def failures(self) -> Iterator[ProgramFailure]:
-        """Yield the failures. Those that most often last until the limit come first."""
+        """Yield the failures. Those from which programs most often fail to recover in time come first."""
         yield self._failure(
             "primary-power-off",
             "The primary loses power, and its connections go silent",
@@ -74,7 +77,7 @@ class ProgramCatalog:
         yield self._proxy_restart()
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield what the list does not show about this program."""
+        """Yield the cases that these failures do not test for this program, each with the reason."""
         if self._spec.sync == "off":
             yield UntestedItem(_LOST_REPLY, "Outlast can hold up a commit only with synchronous replication")
         if not any("stored_ids" in load.params for load in self._workload.values()):
@@ -102,7 +105,8 @@ class ProgramCatalog:
         route = _ADDED_PROXY if route in (None, DEFAULT_ROUTE) else route
         try:
             proxies = [service.name for service in services_of(with_route(self._spec, route), str(route))]
-        except UnavailableError:  # the assessment finds the same error, and lists the failure as not tested
+        except UnavailableError:
+            # The assessment hits the same error later, and lists the failure as not tested.
             proxies = []
         kill = step("process_kill", ",".join(proxies) or str(route), _DOWN_S, process="server")
         title = f"A proxy in front of the database ({route}) restarts"

@@ -1,4 +1,4 @@
-"""Failures of the network that leave every host running: one cut link, and links that come and go."""
+"""Network failures that leave every host running: a single cut link, and flapping links."""
 
 from __future__ import annotations
 
@@ -12,15 +12,18 @@ from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, step
 from outlast.systems.assessment import FailureMode
 
 _UP_S: Final = 3
-"""The time between two cuts. The cluster has not recovered from the first by then."""
+"""The seconds between two network cuts. It is short, so that the cluster has not recovered from the first cut."""
 _PROMOTION_S: Final = 2
-"""About how long a manager needs to choose a standby, once it has given up on the primary."""
+"""Roughly how long a manager needs to choose a standby after it has given up on the primary."""
 _VRRP_CUTS: Final = (4.25, 4.5, 4.75, 5)
-"""In advert intervals. A backup takes the address within four, and the cuts end at varied points of the next."""
+"""The length of each network cut, in VRRP advert intervals.
+
+A backup host takes over the address within four intervals, and the cuts end at different points in the fifth.
+"""
 
 
 def standby_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a cut of one standby's replication. It still reaches every other host and service."""
+    """Return a failure that cuts one standby's replication link. The standby still reaches everything else."""
     is_awaited = catalog.mode.waits and not catalog.mode.is_quorum
     standby = "sync-standby" if is_awaited else catalog.candidates()[-1]
     primary = catalog.spec.primary().name
@@ -34,14 +37,17 @@ def standby_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureM
 
 
 def dcs_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a cut between the primary and the DCS. Both keeping the primary and replacing it are correct."""
+    """Return a failure that cuts the primary off from the DCS.
+
+    Both keeping the primary and replacing it are correct.
+    """
     cut = step("net_partition", "primary", catalog._takeover_s(), kind="dcs-only")
     duration_s = START_S + catalog._takeover_s() + WATCH_S
     return catalog.failure(name, title, [cut], duration_s, {}, pinned=True, until="recovered")
 
 
 def flaps_around_timeouts(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return cuts of the primary that heal at the moments at which its manager decides something."""
+    """Return a series of partitions of the primary, each timed to heal around one of the manager's decisions."""
     steps = []
     at_s: float = START_S
     for length_s in _flap_lengths_s(catalog):
@@ -51,23 +57,25 @@ def flaps_around_timeouts(catalog: ClusterCatalog, name: str, title: str) -> Fai
 
 
 def _flap_lengths_s(catalog: ClusterCatalog) -> tuple[float, ...]:
-    if catalog.loop_s:  # before the primary steps down, while it does, and while its lease expires
+    # The cuts heal before the primary steps down, while it steps down, and as its lease expires.
+    if catalog.loop_s:
         tolerated_s = catalog.tolerated_s()
         return tolerated_s / 2, tolerated_s + catalog.loop_s, catalog._circumstances.lease_s
-    # While the manager retries, just before it gives up, and while it promotes a standby.
+    # The cuts heal while the manager retries, just before it gives up, and while it promotes a standby.
     tolerated_s, detected_s = catalog._stall_range_s()
     return max(1, tolerated_s / 2), max(1, tolerated_s), detected_s + _PROMOTION_S
 
 
 def virtual_address_flaps(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return cuts after each of which two hosts hold the virtual address, and one must give it up.
+    """Return a series of partitions, after each of which two hosts hold the virtual address and one must release it.
 
-    Whether the clients learn of that depends on which host advertises first. Any host shows this, so the primary's is
-    spared: its manager might not tolerate the cut.
+    Whether the clients learn the right holder depends on which host advertises first. Any keepalived host will do, so
+    the primary's host is not cut off: its manager might not tolerate that.
     """
     advert_s = catalog._circumstances.advert_s
     host = next(host for host in catalog._circumstances.vrrp_hosts if host != catalog.spec.primary().name)
-    limit_s = 2 * max(_VRRP_CUTS) * advert_s + 4  # TCP doubles its pauses between retransmissions
+    # Doubled, because TCP retransmissions back off exponentially.
+    limit_s = 2 * max(_VRRP_CUTS) * advert_s + 4
     period_s = math.ceil((limit_s + 2) / advert_s) * advert_s
     steps = [
         step("net_partition", host, adverts * advert_s, START_S + number * period_s)

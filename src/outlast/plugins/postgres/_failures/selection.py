@@ -52,7 +52,7 @@ def _applicable(catalog: ClusterCatalog) -> Iterator[_Scenario]:
     yield _Scenario(
         "connections-exhausted", "The primary runs out of connections", serving.connections_exhausted
     )
-    if catalog.restarts_postgres:  # otherwise its first crash is its last
+    if catalog.restarts_postgres:  # a crash loop needs a manager that restarts PostgreSQL
         yield _Scenario("crash-loop", "PostgreSQL keeps crashing on the primary", serving.crash_loop)
     yield _Scenario("disk-full", "The primary's disk fills up, and PostgreSQL crashes", serving.disk_full)
     yield from _of_network(catalog)

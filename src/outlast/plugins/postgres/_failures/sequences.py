@@ -1,4 +1,4 @@
-"""Sequences of two losses. They are judged on data loss, split brain, and recovery once the hosts are back."""
+"""Failures made of two consecutive losses. They are judged on data loss, split brain and recovery afterwards."""
 
 from __future__ import annotations
 
@@ -11,13 +11,16 @@ from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, ste
 from outlast.systems.assessment import FailureMode
 
 _DARK_S: Final = 3
-"""How long after a power failure the stale node boots."""
+"""How many seconds after a power failure the stale node boots."""
 _BOOT_S: Final = 10
-"""For a node to start and recover. Without a lease, the manager's own timeouts may be shorter than that."""
+"""The extra downtime allowed for a node to boot and recover.
+
+It applies to managers without a lease, whose own timeouts may be shorter than a boot.
+"""
 
 
 def sequence(catalog: ClusterCatalog, name: str, title: str, steps: Sequence[Step]) -> FailureMode:
-    """Return a failure whose faults are healed on time. Any node may be the primary afterwards."""
+    """Return a failure whose faults all heal after fixed times. Any node may be the primary afterwards."""
     healed_s = max(float(str(entry["at"])) + float(str(entry["heal"])) for entry in steps)
     failure = catalog.failure(
         name, title, list(steps), healed_s + catalog.loop_s + WATCH_S, {}, pinned=True, until="recovered"
@@ -26,9 +29,10 @@ def sequence(catalog: ClusterCatalog, name: str, title: str, steps: Sequence[Ste
 
 
 def standby_then_primary(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return the loss of the primary while a standby is shut down. That standby returns first, without the last writes.
+    """Return a failure in which the primary loses power while a standby is shut down.
 
-    It is shut down cleanly, so that the primary stops waiting for it at once.
+    That standby returns first, without the last writes. The standby is shut down cleanly, so that the primary stops
+    waiting for it at once.
     """
     is_awaited = catalog.mode.waits and not catalog.mode.is_quorum
     standby = "sync-standby" if is_awaited else catalog.candidates()[0]
@@ -41,9 +45,9 @@ def standby_then_primary(catalog: ClusterCatalog, name: str, title: str) -> Fail
 
 
 def stale_node_boots_first(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a power failure of everything, after which a former primary is alone for longer than a failover takes.
+    """Return a total power failure, after which a former primary runs alone for longer than a failover takes.
 
-    That node was shut down and replaced before, so it is on an older timeline.
+    That node was shut down and replaced before the power failure, so it is on an older timeline.
     """
     # Without a lease to release, a primary that is shut down is replaced no sooner than one that fails.
     away_s = _moved_on_s(catalog) + (0 if catalog.loop_s else catalog.failover_s)
@@ -59,5 +63,5 @@ def stale_node_boots_first(catalog: ClusterCatalog, name: str, title: str) -> Fa
 
 
 def _moved_on_s(catalog: ClusterCatalog) -> float:
-    """Return how long after a node's clean shutdown the others have committed without it, and published that."""
+    """Return how long after a node's clean shutdown the others need to commit without it and report their positions."""
     return 2 * catalog.loop_s + WATCH_S

@@ -10,9 +10,9 @@ Step = dict[str, JsonValue]
 """A timeline entry, in the format of a drill file."""
 
 RATE_PER_S: Final = 20
-"""How many writes the clients make together."""
+"""The total number of writes per second across all clients."""
 START_S: Final = 2
-"""When the first fault begins. Every client has written by then."""
+"""When the first fault begins, in seconds from the start. Every client has written by then."""
 BRIEF_S: Final = 8
 """The duration of a fault that does not need to outlast any of the manager's timeouts."""
 WATCH_S: Final = 6

@@ -1,4 +1,4 @@
-"""Failures that depend on the WAL: its archive, and the rate at which the user writes it."""
+"""Failures that involve the WAL archive or the user's WAL write rate."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_
 from outlast.systems.assessment import FailureMode
 
 USUAL_BYTES_PER_S: Final = 4096
-"""About what the clients of every other failure write."""
+"""The approximate WAL rate that the clients generate in all failures except ``failover_at_wal_rate``."""
 _BYTES_PER_S_MAX: Final = 2 * 2**20
-"""A node's disk in the lab must hold all the WAL that is kept for the lost primary."""
+"""The highest WAL rate that is tested. A lab node's disk must hold all the WAL that is kept for the lost primary."""
 
 
 def archive_hangs(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a switchover during which the old primary cannot finish its shutdown, which waits for the archiver."""
+    """Return a failure in which the archiver hangs during a switchover, which blocks the old primary's shutdown."""
     switchover: Step = {"at": START_S + 2, "action": "switchover", "on": "primary"}
     failure = catalog.failure(
         name,
@@ -30,7 +30,10 @@ def archive_hangs(catalog: ClusterCatalog, name: str, title: str) -> FailureMode
 
 
 def restore_past_failover(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
-    """Return a backup and then a failover. The restored backup must have the commits of both timelines."""
+    """Return a test that takes a backup and then fails over.
+
+    The restored backup must have the commits of both timelines.
+    """
     if not catalog.spec.backup:
         return UntestedItem(title, "Outlast does not restore with your own pgBackRest configuration")
     backup: Step = {"at": START_S, "action": "backup", "on": "primary"}
@@ -47,11 +50,12 @@ def restore_past_failover(catalog: ClusterCatalog, name: str, title: str) -> Fai
 
 
 def failover_at_wal_rate(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
-    """Return a power failure of the primary while each commit carries its share of the user's WAL rate."""
+    """Return a power failure of the primary while the clients generate WAL at the user's production rate."""
     bytes_per_s = catalog._circumstances.wal_bytes_per_s
     if bytes_per_s > _BYTES_PER_S_MAX:
         return UntestedItem(title, f"a lab's disks hold at most {rate_text(_BYTES_PER_S_MAX)} for that long")
-    at_s = START_S + catalog.loop_s  # by then, the manager has published a position under this load
+    # By then, the manager has published the primary's WAL position under this load.
+    at_s = START_S + catalog.loop_s
     failure = catalog.failure(
         name,
         title,
