@@ -1,1 +1,1 @@
-"""Probes of what a PostgreSQL cluster provides besides writes, for the check ``still_works``."""
+"""Probes for the ``still_works`` check: synchronous replication, WAL archiving, logical slots and read ports."""

@@ -17,7 +17,7 @@ from outlast.plugins.postgres._features.primary import PrimarySession
 from outlast.timeout_scaling import scaled_deadline_ns
 
 RETRY_WAIT_S: Final = 65.0
-"""How long an archiver that is not woken may take to try again."""
+"""The longest time that a failing archiver sleeps before it retries, if no new WAL file wakes it."""
 ARCHIVE_TIMEOUT_S: Final = 5.0
 POLL_S: Final = 0.1
 
@@ -33,7 +33,7 @@ FROM pg_stat_archiver
 _OLDEST_WAITING: Final = (
     "SELECT left(name, -6) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready' ORDER BY name LIMIT 1"
 )
-# A switch does nothing unless WAL was written since the last one.
+# Emit a message first, because pg_switch_wal() does nothing unless WAL was written since the last switch.
 _SWITCH: Final = "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'outlast', '')"
 _ADVICE: Final = (
     "Give every node that may be promoted the same archive_mode and archive_command, with the programs, "
@@ -46,7 +46,7 @@ class _Archiver(NamedTuple):
     """The archiver's state.
 
     Attributes:
-        archived_ago_s: The age of its last success, or None if it had none.
+        archived_ago_s: The seconds since a file was last archived, or None if none ever was.
         failing: The file on which its last attempt failed, or None if that succeeded.
         waiting: The oldest file that it has yet to archive, or None.
     """
@@ -67,7 +67,7 @@ class _Archiver(NamedTuple):
 
 
 async def before_faults(primary: PrimarySession) -> FeatureState | None:
-    """Return the state of archiving, or None if it is off or nothing shows whether it works."""
+    """Return the state of archiving, or None if it is off or there is no evidence of whether it works."""
     if await primary.rows(_MODE) == [("off",)]:
         return None
     if trouble := await _command_trouble(primary):
@@ -80,14 +80,15 @@ async def before_faults(primary: PrimarySession) -> FeatureState | None:
     elif first.is_idle:
         return None
     elif first.failing:
-        return replace(_troubled(primary, first), node="")  # its next attempt may succeed
+        # Blame no node yet, because the next attempt may succeed.
+        return replace(_troubled(primary, first), node="")
     return await _awaited(primary, since_ns, failures_max=first.failures)
 
 
 async def after_recovery(primary: PrimarySession, since_ns: int) -> FeatureState:
     """Return whether the primary has archived a file since a monotonic time.
 
-    If no file may be completed for that purpose, it is enough that none is waiting.
+    If the probe is not allowed to switch WAL files, an idle archiver with no waiting file also passes.
     """
     if await primary.rows(_MODE) == [("off",)]:
         return _state(primary, f"archive_mode is off on {primary.name}")
@@ -102,7 +103,7 @@ async def after_recovery(primary: PrimarySession, since_ns: int) -> FeatureState
 
 
 async def _command_trouble(primary: PrimarySession) -> str:
-    """Return why the primary's settings cannot store WAL, whatever its statistics say, or ""."""
+    """Return why the primary's archive settings cannot store WAL, regardless of its statistics, or ""."""
     methods = dict(await primary.rows(_METHODS))
     if not methods:
         return f"archive_command is empty on {primary.name}"
@@ -118,13 +119,16 @@ async def _archiver(primary: PrimarySession) -> _Archiver:
 
 
 async def _wake(primary: PrimarySession, archiver: _Archiver) -> None:
-    """Complete a WAL file, unless the archiver is already working on one."""
+    """Wake the archiver by switching to a new WAL file, unless it is already working on a file without errors."""
     if archiver.failing or not archiver.waiting:
         await primary.rows(_SWITCH)
 
 
 async def _awaited(primary: PrimarySession, since_ns: int, failures_max: int | None = None) -> FeatureState:
-    """Wait briefly for a success. Give up early once the archiver has failed more than ``failures_max`` times."""
+    """Wait briefly for a file to be archived, and return the state.
+
+    Give up early once the archiver has failed more than ``failures_max`` times.
+    """
     deadline = scaled_deadline_ns(ARCHIVE_TIMEOUT_S)
     while not (archiver := await _archiver(primary)).has_worked_since(since_ns):
         has_failed_again = failures_max is not None and archiver.failures > failures_max

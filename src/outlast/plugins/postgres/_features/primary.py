@@ -1,4 +1,4 @@
-"""The session on the primary that the probes of the features share."""
+"""The connection to the primary that all feature probes share."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ class PrimarySession:
     """A connection to the primary. Its methods raise psycopg.Error or TimeoutError.
 
     Attributes:
-        synchronous_commit: The value that clients get, if it is known to differ from that in the server's files.
+        synchronous_commit: The value in clients' sessions if it is known to differ from the server's configuration,
+            or else "".
         may_switch_wal: False if the probes must not write.
     """
 
@@ -46,7 +47,7 @@ class PrimarySession:
         return await within(self.connection, allowed_rows(self.connection, query), scaled(TIMEOUT_S))
 
     async def rows_if_permitted(self, query: str) -> list[tuple[Any, ...]]:
-        """Return a query's rows, or none if this role may not run it."""
+        """Return a query's rows, or [] if this role may not run it."""
         try:
             return await self.rows(query)
         except _DENIALS:

@@ -39,9 +39,10 @@ class ReadPort:
     """A proxy's port for reads.
 
     Attributes:
-        read: Returns the error of a query, or "". It connects once for each node, so that a rotation reaches all.
-        hosts: The hosts of proxies that nothing is meant to replace.
-        standbys_min: With this many standbys, one is certainly meant to serve it.
+        read: Returns the error of a query, or "". It connects once per node, so that round-robin balancing reaches
+            every node.
+        hosts: The proxy hosts that have no failover, so that the port is expected to fail with them.
+        standbys_min: The number of standbys that guarantees that one of them is configured to serve this port.
     """
 
     read: Callable[[], Awaitable[str]]
@@ -49,7 +50,10 @@ class ReadPort:
     standbys_min: int = 1
 
     def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
-        """Return whether the other members are enough. Health checks may need the DCS to tell the roles."""
+        """Return whether the port should still work while the ``affected`` members are down.
+
+        This includes a DCS quorum, because health checks may need the DCS to determine the roles.
+        """
         standbys = sum(node.name not in affected for node in spec.nodes) - 1
         voters = sum(member.name not in affected for member in spec.dcs)
         has_quorum = not spec.dcs or 2 * voters > len(spec.dcs)
@@ -59,7 +63,10 @@ class ReadPort:
 async def before_faults(
     ports: Mapping[str, ReadPort], primary: PrimarySession, rise_s: float
 ) -> list[FeatureState]:
-    """Return the state of each port. In a new lab, a proxy may need ``rise_s`` to find the standbys."""
+    """Return the state of each read port.
+
+    In a new lab, wait up to about ``rise_s`` for a proxy to find the standbys.
+    """
     deadline = deadline_ns(rise_s + scaled(START_MARGIN_S))
     states = []
     for name, port in ports.items():
@@ -72,7 +79,7 @@ async def before_faults(
 
 
 async def state_of(name: str, port: ReadPort | None, primary: PrimarySession) -> FeatureState:
-    """Return whether a port answers queries. If it is None, its proxy has been removed."""
+    """Return the state of a read port, by running queries through it. ``port`` is None if its proxy was removed."""
     error = await port.read() if port else "its proxy was removed"
     return FeatureState(
         FeatureKind.READ_PORT,
@@ -86,7 +93,7 @@ async def state_of(name: str, port: ReadPort | None, primary: PrimarySession) ->
 
 
 def published_ports(cluster: Cluster) -> dict[str, ReadPort]:
-    """Return the separate port or database for reads of each proxy of a lab. Only the first of a kind is published."""
+    """Return the read port or read database of each proxy in a lab. Only one proxy of each kind is published."""
     services = [service.name for service in cluster.spec.services]
     by_name = {route.name: route for route in routes(cluster)}
     ports: dict[str, ReadPort] = {}

@@ -20,19 +20,22 @@ from outlast.timeout_scaling import scaled
 
 
 class FeaturedServers(ProbedServers):
-    """Servers whose features can be observed. By default, the probes only read."""
+    """PostgreSQL servers whose replication, archiving, slots and read ports can be probed.
+
+    By default, probes only read.
+    """
 
     _features_wait_s = 20.0
     _may_switch_wal = False
     _failback_s = 0.0
-    """How long the user's own proxy may take to use a server that has just started."""
+    """How many seconds the user's own proxy may take to start using a server that has just started."""
 
     def _read_ports(self) -> Mapping[str, read_ports.ReadPort]:
         """Return each proxy's port for reads, by name."""
         return {}
 
     async def _managed_slots(self) -> Collection[str]:
-        """Return the logical slots that the manager keeps, once it has had the time to copy them."""
+        """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
 
     async def _features(self) -> Sequence[FeatureState]:
@@ -55,7 +58,7 @@ class FeaturedServers(ProbedServers):
     async def _features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
     ) -> Sequence[FeatureState]:
-        """Return the state of each read port that the other members can serve. Raises ClusterError."""
+        """Return the state of each read port that should work despite the ``affected`` members. Raises ClusterError."""
         ports, spec = self._read_ports(), cast("Cluster", self).spec
         states = []
         for state in wanted:
