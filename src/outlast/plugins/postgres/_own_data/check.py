@@ -35,7 +35,7 @@ _INLINE_ROWS: Final = "put the rows into the file after COPY ... FROM stdin, as 
 
 
 def check_data(spec: ClusterSpec) -> dict[str, str]:
-    """Return where the cluster's data files first create each extension. Raises ConfigError."""
+    """Validate the data files, and return the file and line that first creates each extension. Raises ConfigError."""
     places: dict[str, str] = {}
     for path in DATA.of(spec):
         for name, place in _checked(path, stamp(path), spec.runtime).items():
@@ -115,7 +115,10 @@ def _sql_refusal(statement: SqlStatement, runtime: str) -> tuple[str, str] | Non
 
 
 def _database(connect: SqlStatement) -> str | None:
-    """Return the database that a connect command names, "" for the same one, or None if it names anything else."""
+    """Return the database that a psql connect command names.
+
+    The result is "" if the command keeps the current database, and None if it also names a user, host or port.
+    """
     arguments = connect.match(CONNECT)
     named = arguments and _DATABASE_ONLY.fullmatch(arguments[1])
     return "".join(named.groups("")) if named else None

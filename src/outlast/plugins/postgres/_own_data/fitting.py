@@ -1,4 +1,4 @@
-"""Adapts statements that were written for another cluster to a lab's database and roles."""
+"""Adapts SQL statements that were written for another cluster to a lab's database and roles."""
 
 from __future__ import annotations
 
@@ -34,12 +34,13 @@ class LabFitting:
     """Rewrites statements for one lab.
 
     Attributes:
-        database: The application's database, which stands in for the file's.
-        user: The application's role, which stands in for every owner that the files do not create. A dump lacks
-            its owners' memberships and attributes, so their views and foreign keys might not work.
-        roles: The roles that the lab had before loading. Its programs depend on them.
+        database: The application's database, which replaces the database named in the file.
+        user: The application's role, which replaces every owner that the files do not create. A dump lacks its
+            owners' memberships and attributes, so their views and foreign keys might not work.
+        roles: The roles that the lab had before loading. They are protected, because the lab's programs depend on
+            them.
         created: The roles that the files have created.
-        skipped: What was left out, each with the line of its first statement.
+        skipped: The line of the first skipped statement, for each kind of statement that was skipped.
     """
 
     database: str
@@ -49,12 +50,13 @@ class LabFitting:
     skipped: dict[str, int] = field(default_factory=dict)
 
     def fitted(self, statement: SqlStatement) -> str | None:
-        """Return the SQL to run for a statement, or None."""
+        """Return the SQL to run for a statement, or None if the statement is skipped."""
         if statement.match(r"INSERT\b|COPY\b|SELECT\b"):
             return statement.text
         if encoding := statement.match(ENCODING):
             return f"SET client_encoding = '{encoding[1]}'"
-        # Every dump since PostgreSQL 17 turns this timeout off, and older servers do not have it.
+        # Skip psql commands, and also transaction_timeout: every dump since PostgreSQL 17 sets it, and older servers
+        # do not have it.
         if statement.match(r"\\|SET transaction_timeout = 0$"):
             return None
         if what := self._left_out(statement):

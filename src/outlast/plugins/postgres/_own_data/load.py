@@ -1,6 +1,7 @@
 """Runs the data files on the primary of a healthy lab, and waits until the standbys have the result.
 
-The application's role runs them, so that it owns what they create. It is made a superuser only during the load.
+The files run as the application's role, so that this role owns what they create. The role is a superuser only during
+the load.
 """
 
 from __future__ import annotations
@@ -102,7 +103,8 @@ async def load_data(cluster: Cluster, progress: Progress) -> None:
                 await wait_for(
                     partial(_behind, connection, position), timeout_s, f"{node.name} to replay the data"
                 )
-                # Otherwise a crash during the drill would replay the whole load, and that would count as downtime.
+                # Without a checkpoint, a crash during the drill would replay the whole load, which would count as
+                # downtime.
                 await _query(connection, "CHECKPOINT")
     except (psycopg.Error, OSError) as error:
         raise ClusterError(f"cannot load the data: {str(error).strip()}") from error
@@ -130,7 +132,10 @@ async def _behind(connection: Connection, position: str) -> str:
 
 
 class _DataLoader:
-    """Loads the data files. ``admin`` is a superuser connection to the primary, which runs none of their statements."""
+    """Loads the data files.
+
+    ``admin`` is a superuser connection to the primary that does not run the files' statements.
+    """
 
     def __init__(self, cluster: Cluster, primary: str, admin: Connection, progress: Progress) -> None:
         self._cluster, self._primary, self._admin, self._progress = cluster, primary, admin, progress
@@ -140,7 +145,10 @@ class _DataLoader:
         self._statement = SqlStatement("", 1)
 
     async def require_extensions(self) -> None:
-        """Check the extensions on the server, because they cannot be checked on disk in an unusual build layout."""
+        """Raise UnavailableError if the server lacks a required extension.
+
+        The earlier check on disk is not enough, because it cannot inspect a build with an unusual layout.
+        """
         available = await _query(self._admin, "SELECT name FROM pg_available_extensions")
         for name in EXTENSIONS.of(self._spec):
             if name not in available:
@@ -167,11 +175,11 @@ class _DataLoader:
         for role in sorted({*owners, *self._added_roles} - roles):
             if role not in members:
                 await query(f"GRANT {identifier(role)} TO {user}")
-            elif role in owners:  # two roles cannot be members of each other
+            elif role in owners:  # a GRANT is impossible, because two roles cannot be members of each other
                 await query(f"REASSIGN OWNED BY {identifier(role)} TO {user}")
         if await query("SELECT 1 FROM pg_namespace WHERE nspname = 'public'"):
             await query(f"GRANT ALL ON SCHEMA public TO {user}")
-        await query("VACUUM (ANALYZE)")  # or autovacuum would do it during the drill
+        await query("VACUUM (ANALYZE)")  # otherwise autovacuum would run during the drill
         await query("CHECKPOINT")
         return str((await query("SELECT pg_current_wal_flush_lsn()::text"))[0])
 
@@ -194,7 +202,7 @@ class _DataLoader:
                             f"{file.place(self._statement.line)}: {self._primary} closed the connection while loading",
                             hint="check that the lab has enough disk space and memory for the data and its WAL",
                         ) from error
-                    # The full server error may contain secrets.
+                    # Drop the original exception, because the full server error may contain secrets.
                     raise self._explained(error, file, script) from None
                 finally:
                     await connection.close()
@@ -212,7 +220,7 @@ class _DataLoader:
         reconnects, begun_line = False, 0
         for statement in script:
             self._statement = statement
-            # The file may have changed since its check.
+            # Check again, because the file may have changed since check_data() read it.
             refuse_unsupported(file, statement, self._spec.runtime)
             if reconnects := bool(statement.match(CONNECT)):
                 break
@@ -242,19 +250,20 @@ class _DataLoader:
         """Run a statement. Whenever it fails because a role is missing, create that role and retry."""
         while True:
             try:
-                # Inside a transaction, this is a savepoint.
+                # Inside the file's transaction, use a savepoint, so that the statement can be retried.
                 async with connection.transaction() if in_transaction else contextlib.nullcontext():
                     await connection.execute(raw(text))
             except psycopg.Error as error:
                 role = _NO_ROLE.fullmatch(error.diag.message_primary or "")
                 if role is None or role[1] in self._added_roles or role[1].startswith("pg_"):
                     raise
-                # This would block if the file's open transaction has dropped the role, hence the timeout.
+                # CREATE ROLE would block if the file's open transaction has dropped the role, hence the timeout.
                 await self._admin.execute(
                     raw(f"SET LOCAL lock_timeout = '10s'; CREATE ROLE {identifier(role[1])}")
                 )
                 self._added_roles.append(role[1])
-                # An open transaction notices a new role only when it takes a lock that it does not hold yet.
+                # Take a throwaway lock, because an open transaction notices a new role only when it acquires a new
+                # lock.
                 async with connection.transaction(force_rollback=True):
                     await connection.execute("LOCK pg_catalog.pg_ts_template IN ACCESS SHARE MODE")
             else:
@@ -285,7 +294,7 @@ class _DataLoader:
 
 
 async def _flush(connection: Connection) -> None:
-    """Wait until the server has taken the rows so far. libpq would otherwise hold a whole table in memory."""
+    """Wait until the buffered rows have been sent. libpq would otherwise hold a whole table in memory."""
     await asyncio.sleep(0)
     while connection.pgconn.flush():
         connection.pgconn.consume_input()

@@ -26,7 +26,7 @@ _LIST_TIMEOUT_S: Final = 60.0
 _HEAD_BYTES: Final = 512
 _GZIP: Final = b"\x1f\x8b"
 _PACKED: Final = (b"\x28\xb5\x2f\xfd", b"\x04\x22\x4d\x18", b"\xfd7zXZ", b"BZh", b"PK\x03\x04")
-"""The first bytes of zstd, LZ4, xz, bzip2 and zip."""
+"""The magic numbers of zstd, LZ4, xz, bzip2 and zip files."""
 _EXPECTED: Final = "specify a SQL file, which may be gzipped, or a pg_dump archive"
 
 
@@ -40,7 +40,7 @@ class DataFile:
 
     @classmethod
     def at(cls, path: Path) -> DataFile:
-        """Recognise a file by its contents. Raises ConfigError."""
+        """Return the data file at ``path``, with its format detected from its contents. Raises ConfigError."""
         file = cls(path)
         with file._reading():
             if path.is_dir():
@@ -117,7 +117,7 @@ class DataFile:
                 process.kill()
 
     def _pg_restore(self) -> str:
-        """Return the newest pg_restore that knows the archive's version and compression."""
+        """Return the newest pg_restore that supports the archive's version and compression."""
         clients = sorted(Path("/usr/lib/postgresql").glob("*/bin/pg_restore"), reverse=True)
         known = [*(build.program("pg_restore") for build in installed()), "pg_restore", *map(str, clients)]
         reasons = []
@@ -156,7 +156,7 @@ class DataFile:
 
 
 def raw(text: str) -> bytes:
-    """Return text from a file as bytes for the server."""
+    """Encode text from a data file for the server, restoring any bytes that were not valid UTF-8."""
     return text.encode(errors="surrogateescape")
 
 
