@@ -12,12 +12,15 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 from outlast.plugins.postgres._archive_commands import stores_nothing
 
 _ALWAYS_FAILS: Final = re.compile(r"(\S*/)?false\b[^|;]*|exit [1-9]\d*|True|False|on|off")
-"""Patroni writes YAML's booleans as True and False, which are not commands."""
+"""Matches an ``archive_command`` that can never succeed.
+
+This includes True and False, which Patroni writes for YAML booleans and which are not commands.
+"""
 _HIDES_FAILURE: Final = re.compile(r"(?s).*(\|\||;) *((/usr)?(/bin/)?true|exit 0|:)")
 
 
 def _archive_commands(deployment: Deployment) -> Iterator[tuple[FileSetting, str]]:
-    """Yield the command of each server that archives with one."""
+    """Yield the ``archive_command`` setting and its text for each server that archives with a command."""
     for server in deployment.parameter_sets:
         if server.archives and not server.string("archive_library"):
             yield server["archive_command"], server.string("archive_command")
@@ -39,7 +42,7 @@ def _archive_commands(deployment: Deployment) -> Iterator[tuple[FileSetting, str
     ),
 )
 def check_failing_archive(deployment: Deployment) -> Iterator[Problem]:
-    """PostgreSQL keeps a segment until the command succeeds."""
+    """Report an ``archive_command`` that always fails. PostgreSQL keeps each segment until the command succeeds."""
     for at, command in _archive_commands(deployment):
         if _ALWAYS_FAILS.fullmatch(command):
             yield Problem(at)
@@ -61,7 +64,7 @@ def check_failing_archive(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_missing_archive(deployment: Deployment) -> Iterator[Problem]:
-    """PostgreSQL keeps every segment until there is a command."""
+    """Report archiving without an ``archive_command``. PostgreSQL keeps every segment until a command is set."""
     for at, command in _archive_commands(deployment):
         if not command:
             yield Problem(at)
@@ -84,7 +87,7 @@ def check_missing_archive(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_discarding_archive(deployment: Deployment) -> Iterator[Problem]:
-    """PostgreSQL recycles a segment once the command succeeds."""
+    """Report an ``archive_command`` that can succeed without storing the file, which PostgreSQL then recycles."""
     for at, command in _archive_commands(deployment):
         if stores_nothing(command) or _HIDES_FAILURE.fullmatch(command):
             yield Problem(at)

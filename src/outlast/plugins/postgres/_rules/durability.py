@@ -28,7 +28,7 @@ from outlast.plugins.postgres.servers._standby_names import standby_names
     example=RuleExample(cluster="repmgr", files="postgresql.conf", bad="fsync = off", good="fsync = on"),
 )
 def check_fsync(deployment: Deployment) -> Iterator[Problem]:
-    """Writes must reach the disk."""
+    """Report servers that have ``fsync`` off."""
     for server in deployment.parameter_sets:
         if server.boolean("fsync") is False:
             yield Problem(server["fsync"], fix=server["fsync"].set_to("on"))
@@ -53,7 +53,10 @@ def check_fsync(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_full_page_writes(deployment: Deployment) -> Iterator[Problem]:
-    """Recovery must be able to repair a page that was partly written. It is an error only with pg_rewind."""
+    """Report servers that have ``full_page_writes`` off, so that recovery cannot repair a partly written page.
+
+    The finding is an error if Patroni uses pg_rewind, and a warning otherwise.
+    """
     live = deployment.patroni.live
     uses_rewind = any(node.uses_rewind for node in deployment.patroni.nodes)
     if live and not deployment.patroni.nodes:
@@ -66,7 +69,7 @@ def check_full_page_writes(deployment: Deployment) -> Iterator[Problem]:
 
 @COMMIT_SKIPS_STANDBY
 def check_commit_waits_for_standby(deployment: Deployment) -> Iterator[Problem]:
-    """A synchronous standby protects only the commits that wait for it."""
+    """Report servers that have synchronous standbys but whose ``synchronous_commit`` does not wait for them."""
     for server in deployment.parameter_sets:
         if server.is_synchronous and server.choice("synchronous_commit") in ("local", "off"):
             yield Problem(server["synchronous_commit"], fix=server["synchronous_commit"].set_to("on"))
@@ -89,7 +92,7 @@ def check_commit_waits_for_standby(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_commit_waits_for_disk(deployment: Deployment) -> Iterator[Problem]:
-    """With synchronous replication, commit-skips-standby reports this value."""
+    """Report ``synchronous_commit = off`` on asynchronous servers. The rule commit-skips-standby covers the others."""
     for server in deployment.parameter_sets:
         if not server.is_synchronous and server.choice("synchronous_commit") == "off":
             yield Problem(server["synchronous_commit"])
@@ -112,7 +115,7 @@ def check_commit_waits_for_disk(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_commit_is_flushed(deployment: Deployment) -> Iterator[Problem]:
-    """With remote_write, a standby confirms what is only in its page cache."""
+    """Report ``synchronous_commit = remote_write``. A standby then confirms WAL that is only in its page cache."""
     for server in deployment.parameter_sets:
         if server.is_synchronous and server.choice("synchronous_commit") == "remote_write":
             yield Problem(server["synchronous_commit"])
@@ -136,7 +139,7 @@ def check_commit_is_flushed(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_commit_waits_for_readers(deployment: Deployment) -> Iterator[Problem]:
-    """With remote_apply, a commit waits for as long as a query holds up the replay."""
+    """Report ``remote_apply`` with a long standby delay, with which commits wait for queries that block replay."""
     for server in deployment.parameter_sets:
         delay_s = server.seconds("max_standby_streaming_delay")
         waits_for_replay = server.is_synchronous and server.choice("synchronous_commit") == "remote_apply"
@@ -163,7 +166,7 @@ def check_commit_waits_for_readers(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni has a rule of its own for this."""
+    """Report servers without synchronous standbys. Servers under Patroni are covered by a separate rule."""
     has_spare_standby = max(deployment.data_node_count, len(deployment.nodes)) > 2
     first = "" if has_spare_standby else SPARE_STANDBY_FIRST
     for server in deployment.parameter_sets:
@@ -174,7 +177,7 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_SPARE_SYNC_STANDBY
 def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
-    """Commits must not need all standbys, nor all that the list names."""
+    """Report a ``synchronous_standby_names`` that needs every eligible standby, so that losing one blocks commits."""
     if not deployment.data_node_count:
         return
     standbys = deployment.data_node_count - 1
@@ -201,7 +204,10 @@ def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_standby_names(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr gives a standby its node_name as application_name. PostgreSQL ignores the case."""
+    """Report names in ``synchronous_standby_names`` that match no repmgr node.
+
+    repmgr uses a standby's ``node_name`` as its ``application_name``, which PostgreSQL compares case-insensitively.
+    """
     nodes = [node for node in deployment.nodes if node.manager == "repmgr"]
     if len(nodes) < 2 or deployment.node_count != len(deployment.repmgr_nodes):
         return
@@ -229,7 +235,7 @@ def check_standby_names(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_damaged_pages(deployment: Deployment) -> Iterator[Problem]:
-    """This setting is for salvaging data, in one session."""
+    """Report ``zero_damaged_pages = on``, which is meant only for salvaging data in a single session."""
     for server in deployment.parameter_sets:
         if server.boolean("zero_damaged_pages"):
             yield Problem(server["zero_damaged_pages"])
@@ -252,7 +258,7 @@ def check_damaged_pages(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_checksum_failures(deployment: Deployment) -> Iterator[Problem]:
-    """This setting is for salvaging data, in one session."""
+    """Report ``ignore_checksum_failure = on``, which is meant only for salvaging data in a single session."""
     for server in deployment.parameter_sets:
         if server.boolean("ignore_checksum_failure"):
             yield Problem(server["ignore_checksum_failure"])
@@ -273,7 +279,10 @@ def check_checksum_failures(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_sync_retry(deployment: Deployment) -> Iterator[Problem]:
-    """The kernel may drop the data after a failed fsync, so that the next one succeeds."""
+    """Report ``data_sync_retry = on``.
+
+    The kernel may drop the data after a failed fsync, so a retry falsely succeeds.
+    """
     for server in deployment.parameter_sets:
         if server.boolean("data_sync_retry"):
             yield Problem(server["data_sync_retry"])

@@ -1,4 +1,4 @@
-"""Rules that compare the hosts through which clients may enter. A mistake on one shows only once it takes over."""
+"""Rules that compare the hosts that share a virtual address. A mistake on one host shows only when it takes over."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ _STANDBY: Final = "a standby"
 
 
 class EntryRoute(NamedTuple):
-    """Where one host leads the clients of a port. database: PgBouncer's name for it, or "" for HAProxy."""
+    """Where one host forwards the clients of one port: to the primary or to a standby.
+
+    ``database`` is the name of the PgBouncer database, or "" for a route through HAProxy alone.
+    """
 
     host: str
     port: int
@@ -30,7 +33,10 @@ class EntryRoute(NamedTuple):
 
 
 def _haproxy_routes(haproxy: HaproxyConfig, address: str) -> Iterator[EntryRoute]:
-    """A port that has backends of both kinds chooses between them by some condition, and is left out."""
+    """Yield the ports that HAProxy binds at ``address``, each with the role that it leads to.
+
+    A port with both write and read backends chooses between them by some condition, so it is skipped.
+    """
     if haproxy.alternatives or not haproxy.has_all_files:
         return
     host = haproxy.service.host.name
@@ -46,7 +52,7 @@ def _haproxy_routes(haproxy: HaproxyConfig, address: str) -> Iterator[EntryRoute
 
 
 def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[EntryRoute]:
-    """Yield a host's known routes at an address. Those of HAProxy that only serve its PgBouncer are left out."""
+    """Yield a host's known routes at ``address``. HAProxy ports that the host's PgBouncer connects to are omitted."""
     proxies = [haproxy for haproxy in deployment.haproxy if haproxy.service.host.name == host]
     inner_ports = set()
     for pooler in (pooler for pooler in deployment.pgbouncer if pooler.host_name == host):
@@ -79,7 +85,10 @@ def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[Entr
     compares_files=True,
 )
 def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
-    """With loose files, the host of each file is inferred."""
+    """Report a port that leads to a standby on one host of a virtual address, but to the primary on another.
+
+    The finding is certain only if the files are grouped by host, because otherwise each file's host is inferred.
+    """
     for instance, peers in deployment.vrrp_peers.items():
         host = instance.keepalived.host_name
         others = [peer.keepalived.host_name for peer in peers if peer is not instance]
@@ -118,7 +127,10 @@ def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_entry_poolers(deployment: Deployment) -> Iterator[Problem]:
-    """Only a directory for each host shows what does not run. All the other hosts must agree on the port."""
+    """Report a host of a virtual address that has no PgBouncer on a port where all the other hosts have one.
+
+    The files must be grouped by host, because only then do they show that a program is absent.
+    """
     if not deployment.stack.is_by_host:
         return
     for instance, peers in deployment.vrrp_peers.items():
@@ -154,7 +166,11 @@ def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[
     compares_files=True,
 )
 def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
-    """Two SCRAM secrets, or a hash and a plain password, may stand for the same password."""
+    """Report a PgBouncer whose auth file lacks ``auth_user``, or has a different password for it than most others.
+
+    Only secrets of the same form are compared, and SCRAM secrets are not: two SCRAM secrets, or a hash and a plain
+    password, may stand for the same password.
+    """
     for pooler in deployment.pgbouncer:
         for database in pooler.databases.values():
             user = pooler.auth_user_of(database)
@@ -179,7 +195,7 @@ def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _needs_password(pooler: PgbouncerConfig, database: PooledDatabase, deployment: Deployment) -> bool:
-    """Return whether every node asks its auth_user for a password, on whichever host the connection is made."""
+    """Return whether every node requires a password from PgBouncer's ``auth_user``, whichever host it connects from."""
     if not deployment.stack.is_by_host or not deployment.nodes or database.host[:1] in ("", "/", "@"):
         return False
     login = (database.dbname, pooler.auth_user_of(database))

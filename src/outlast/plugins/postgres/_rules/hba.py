@@ -15,12 +15,12 @@ from outlast.plugins._deployment.model.parameters import ServerParameters
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 _LAST_WITH_OLD_OPTIONS: Final = 13
-"""The last version that takes clientcert=1."""
+"""The last PostgreSQL version that accepts ``clientcert=1``."""
 _OCTET: Final = r"(?:\d{1,3}|x{1,3}|y{1,3}|z{1,3}|n{1,3}|[a-dw])"
 _LETTERED_ADDRESS: Final = rf"(?=[\d.]*[a-z]){_OCTET}(?:\.{_OCTET}){{3}}(?![^\s/])"
 _DESCRIBED_ADDRESS: Final = r"(?:[a-z\d]+[_-]){0,3}(?:your|ip|addr|address|subnet)(?:[_-][a-z\d]+){0,3}/\d"
 _SAMPLE_ADDRESS: Final = re.compile(rf"(?<!\S)(?:{_LETTERED_ADDRESS}|{_DESCRIBED_ADDRESS})", re.IGNORECASE)
-"""What a sample has in place of an address, such as xxx.xxx.xxx.xxx, 10.0.x.x or STANDBY_IP/32."""
+"""Matches a placeholder address from a sample file, such as xxx.xxx.xxx.xxx, 10.0.x.x or STANDBY_IP/32."""
 
 
 def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int | None]]:
@@ -30,7 +30,10 @@ def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int 
 
 
 def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
-    """Every node that can be the primary must admit the others."""
+    """Yield a problem for each pg_hba list that refuses the login which a node makes for ``purpose``.
+
+    Every node that can become the primary must admit the other nodes.
+    """
     nodes = deployment.nodes
     hosts = [node.host for node in nodes if node.host]
     for client in nodes:
@@ -44,7 +47,8 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
             "user": login[1] or "its user",
         }
         if not client.host:
-            # Nodes without an address may share a host, and connect over its loopback interface.
+            # Only a refusal of all remote hosts is reported, and as uncertain: nodes without an address may share a
+            # host and connect over loopback.
             if at := remote_refusal(client, login):
                 yield Problem(at, words, is_certain=False)
             continue
@@ -53,7 +57,7 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
         }
         refusals = {server: answer for server, answer in answers.items() if answer}
         is_needed = any(server is not client and server.may_lead for server in refusals)
-        # The file of a single node may stand for those of all.
+        # If only one node's file is given, it may be the template for all nodes.
         if is_needed or len(nodes) == 1:
             for line, fix in refusals.values():
                 yield Problem(line, words, fix, is_needed)
@@ -75,7 +79,11 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
     ),
 )
 def check_hba_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """Without a known version, a rule that an older one accepts is not certainly wrong. Nor is a sample."""
+    """Report pg_hba rules that PostgreSQL cannot load.
+
+    The finding is uncertain if the file has placeholder addresses, or if the version is unknown and an older version
+    accepts the rule.
+    """
     for lines, version in _lists(deployment):
         samples = {at.file for at in lines if _SAMPLE_ADDRESS.search(at.text.partition("#")[0])}
         for at, reason in parse_hba(lines, version).errors:
@@ -105,7 +113,7 @@ HBA_REPLICATION: Final = ReviewRule(
 
 @HBA_REPLICATION
 def check_replication_login(deployment: Deployment) -> Iterator[Problem]:
-    """The database all does not match a replication connection."""
+    """Report pg_hba rules that refuse a standby. The database keyword ``all`` does not match replication."""
     return _refused_logins(deployment, "replication")
 
 
@@ -126,7 +134,7 @@ def check_replication_login(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
-    """pg_rewind makes an ordinary connection to the new primary."""
+    """Report pg_hba rules that refuse pg_rewind, which makes an ordinary connection to the new primary."""
     return _refused_logins(deployment, "rewind")
 
 
@@ -147,7 +155,7 @@ def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
-    """repmgrd connects to the other nodes with their conninfo."""
+    """Report pg_hba rules that refuse the manager, such as repmgrd, when it connects to the other nodes."""
     return _refused_logins(deployment, "manager")
 
 
@@ -167,7 +175,7 @@ def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_clients(deployment: Deployment) -> Iterator[Problem]:
-    """A pooler on the same host needs only a local rule."""
+    """Report pg_hba rules that admit no remote clients, unless there is a PgBouncer, which may connect locally."""
     if deployment.configured("pgbouncer"):
         return
     for lines, version in _lists(deployment):
@@ -194,7 +202,7 @@ def check_clients(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_tls(deployment: Deployment) -> Iterator[Problem]:
-    """Only the first such rule is reported, because one setting corrects them all."""
+    """Report a node's first ``hostssl`` rule if ``ssl`` is off. One setting corrects all such rules."""
     for node in deployment.nodes:
         needing = [at for at, rule in parse_hba(node.hba, node.version).rules if rule.kind == "hostssl"]
         if needing and not ServerParameters.of(node).boolean("ssl"):
@@ -219,7 +227,7 @@ def check_tls(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_scram(deployment: Deployment) -> Iterator[Problem]:
-    """Before PostgreSQL 14, on also meant md5."""
+    """Report md5 ``password_encryption`` if pg_hba requires SCRAM. Before PostgreSQL 14, ``on`` also meant md5."""
     for node in deployment.nodes:
         methods = {rule.method for _, rule in parse_hba(node.hba, node.version).rules}
         if "scram-sha-256" in methods and ServerParameters.of(node).choice("password_encryption") in (
@@ -246,7 +254,7 @@ def check_scram(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_ident(deployment: Deployment) -> Iterator[Problem]:
-    """On the Unix socket, ident means peer."""
+    """Report remote replication rules that use ident. Local rules are skipped: on a Unix socket, ident means peer."""
     for node in deployment.nodes:
         for at, rule in parse_hba(node.hba, node.version).rules:
             if rule.method == "ident" and REPLICATION in rule.databases and not rule.is_local:

@@ -39,7 +39,7 @@ _SLOW_S: Final = 10
     ),
 )
 def check_braces(deployment: Deployment) -> Iterator[Problem]:
-    """An instance or a script must not be inside another block."""
+    """Report a ``vrrp_instance`` or ``vrrp_script`` inside another block, which indicates a missing closing brace."""
     for keepalived in deployment.keepalived:
         root = keepalived.file.root
         for outer in root.block:
@@ -52,17 +52,17 @@ def check_braces(deployment: Deployment) -> Iterator[Problem]:
 
 @MISSPELT_KEY
 def check_spelling(deployment: Deployment) -> Iterator[Problem]:
-    """keepalived logs an unknown keyword, and runs without it."""
+    """Report misspelt keywords in an instance. keepalived only logs an unknown keyword, and runs without it."""
     for instance in deployment.vrrp_peers:
         for problem in misspelt(instance.settings, _KEYWORDS, is_certain=False):
-            if problem.at.key != "track_src_ip":  # a keyword of its own
+            if problem.at.key != "track_src_ip":  # a valid keyword that resembles track_script
                 yield problem
 
 
 def _compared(
     peers: list[VrrpInstance], keyword: str, effective: Callable[[VrrpInstance], object]
 ) -> list[FileSetting]:
-    """Return each peer's setting with its effective value. There are none if a value is a placeholder."""
+    """Return each peer's setting with its effective value. The list is empty if any value is a placeholder."""
     settings = [peer.inherited(keyword) for peer in peers]
     if any("$" in setting.text for setting in settings):
         return []
@@ -90,7 +90,7 @@ def _router_id(instance: VrrpInstance) -> int | None:
     compares_files=True,
 )
 def check_router_ids(deployment: Deployment) -> Iterator[Problem]:
-    """The instances that share an address must be one virtual router."""
+    """Report instances that share an address but have different values of ``virtual_router_id``."""
     for peers in deployment.vrrp_peers.values():
         settings = _compared(peers, "virtual_router_id", _router_id)
         for problem in differing(settings, adopts=True):
@@ -118,16 +118,16 @@ def check_router_ids(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_adverts(deployment: Deployment) -> Iterator[Problem]:
-    """Peers must agree on the version and, in version 2, on the interval and the authentication."""
+    """Report peers that disagree on the VRRP version or, in version 2, on the advert interval or authentication."""
     for peers in deployment.vrrp_peers.values():
-        # A missing file may hold global_defs.
+        # The finding is uncertain if a file is missing, because that file may hold global_defs.
         is_certain = all(peer.keepalived.global_settings.root.is_certain for peer in peers)
         compared = [_compared(peers, "version", lambda peer: peer.version)]
         if all(peer.version == 2 for peer in peers):
             compared.append(_compared(peers, "advert_int", lambda peer: peer.advert_interval_s))
             if len({peer.authentication[0] for peer in peers}) > 1:
                 compared.append(_compared(peers, "auth_type", lambda peer: peer.authentication[0]))
-            else:  # differing() would take "a/" for "a"
+            else:  # Compare the passwords in hex, because differing() would treat "a/" and "a" as equal.
                 compared.append(
                     _compared(peers, "auth_pass", lambda peer: peer.authentication[1].encode().hex())
                 )
@@ -151,7 +151,7 @@ def check_adverts(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_lone_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """If the files of several hosts are given, each address must be in more than one."""
+    """Report an instance that shares its addresses with no other host, if several hosts' files are given."""
     if len(deployment.keepalived) < 2:
         return
     for instance, peers in deployment.vrrp_peers.items():
@@ -176,7 +176,7 @@ def check_lone_addresses(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_missing_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """An address that another instance of the host has is not missing."""
+    """Report an instance that lacks one of its peers' addresses, unless another instance on the same host has it."""
     for instance, peers in deployment.vrrp_peers.items():
         own = {address for other in instance.keepalived.instances for address in other.addresses}
         missing = {
@@ -208,7 +208,7 @@ def check_missing_addresses(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_unicast_peers(deployment: Deployment) -> Iterator[Problem]:
-    """With unicast, an instance sends its adverts only to the hosts that it lists."""
+    """Report a peer that is missing from ``unicast_peer``. With unicast, adverts go only to the listed hosts."""
     machine = deployment.addresses.machine
     for instance, peers in deployment.vrrp_peers.items():
         listed = set(map(machine, instance.unicast_peers))
@@ -237,7 +237,7 @@ def check_unicast_peers(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_advert_interval(deployment: Deployment) -> Iterator[Problem]:
-    """A backup takes over after three missed adverts."""
+    """Report a long ``advert_int``. A backup host takes over only after three missed adverts."""
     for instance in deployment.vrrp_peers:
         if instance.advert_interval_s >= _SLOW_S:
             yield Problem(instance.settings["advert_int"])
@@ -261,7 +261,11 @@ def check_advert_interval(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_announcements(deployment: Deployment) -> Iterator[Problem]:
-    """The holder sends gratuitous ARP again only if it hears the other one. Strict mode forbids the correction."""
+    """Report instances that may not announce the virtual address again after a partition heals.
+
+    The holder repeats its gratuitous ARP only if it receives an advert from the other host. Instances in strict mode
+    are skipped, because that mode forbids ``higher_prio_send_advert``.
+    """
     for instance, peers in deployment.vrrp_peers.items():
         if len(peers) > 1 and not instance.announces_again and not instance.is_strict:
             stated, keyword = instance.settings["higher_prio_send_advert"], "higher_prio_send_advert"

@@ -61,7 +61,7 @@ def _scripts(deployment: Deployment) -> list[VrrpScript]:
     ),
 )
 def check_tracking(deployment: Deployment) -> Iterator[Problem]:
-    """Without a check, the address moves only if the host or keepalived dies."""
+    """Report an instance that tracks no service, so that its address moves only if the host or keepalived dies."""
     for instance in deployment.vrrp_peers:
         if not instance.may_track_a_service:
             yield Problem(instance.settings["track_script"])
@@ -83,7 +83,7 @@ def check_tracking(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_script_names(deployment: Deployment) -> Iterator[Problem]:
-    """keepalived runs without a script that it does not find."""
+    """Report a tracked script that is not defined. keepalived ignores it and keeps running."""
     for instance in deployment.vrrp_peers:
         for tracked in instance.tracked_scripts:
             if tracked.script is None:
@@ -103,7 +103,7 @@ def check_script_names(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_script_order(deployment: Deployment) -> Iterator[Problem]:
-    """keepalived looks a name up when it reads the line."""
+    """Report a script that is tracked before it is defined. keepalived resolves the name as it reads the line."""
     for instance in deployment.vrrp_peers:
         for tracked in instance.tracked_scripts:
             if tracked.script and tracked.is_defined_late:
@@ -132,7 +132,10 @@ def check_script_order(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_weights(deployment: Deployment) -> Iterator[Problem]:
-    """A script with a weight only lowers the priority, so another host must then have a higher one and preempt."""
+    """Report a weighted script whose failure would not move the virtual address.
+
+    Such a script only lowers the host's priority, so another host must then have a higher priority and preempt.
+    """
     for instance, peers in deployment.vrrp_peers.items():
         others = [peer for peer in peers if peer is not instance]
         for tracked in instance.tracked_scripts:
@@ -141,7 +144,8 @@ def check_weights(deployment: Deployment) -> Iterator[Problem]:
             code = _code(instance.keepalived, tracked.script)
             if code is not None and _STOPS_KEEPALIVED.search(code):
                 continue
-            # Several weights may be meant to add up, and a script that is not in the files may stop keepalived.
+            # The finding is uncertain if several weights may be meant to add up, or if the script is not among the
+            # files, because it may stop keepalived.
             is_certain = code is not None and len(instance.tracked_scripts) == 1
             is_certain = is_certain and all(peer.settings["priority"].is_certain for peer in peers)
             asks_for_primary = bool(_ASKS_FOR_PRIMARY.search(code or ""))
@@ -173,7 +177,10 @@ def _why_no_host_takes_over(
 
 
 def _total_priority(instance: VrrpInstance) -> float:
-    """A positive weight is added while its check succeeds, and a negative one while it fails."""
+    """Return an instance's priority while all of its checks succeed.
+
+    keepalived adds a positive weight while its check succeeds, and a negative weight while its check fails.
+    """
     return instance.priority + sum(max(0, number_of(tracked.weight)) for tracked in instance.tracked_scripts)
 
 
@@ -208,7 +215,7 @@ def _code(keepalived: KeepalivedConfig, script: VrrpScript) -> str | None:
     example=RuleExample(cluster="by host", files=_FILES, bad='    script "/bin/true"', good=_SCRIPT_LINE),
 )
 def check_idle_scripts(deployment: Deployment) -> Iterator[Problem]:
-    """A check must be able to fail."""
+    """Report a check script that always succeeds."""
     for script in _scripts(deployment):
         if _ALWAYS_SUCCEEDS.fullmatch(script.command.text):
             yield Problem(script.command)
@@ -231,7 +238,11 @@ def check_idle_scripts(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_roles(deployment: Deployment) -> Iterator[Problem]:
-    """Without ``--fail``, curl succeeds whatever the status is. A pipe may look at the answer."""
+    """Report a check of Patroni's API that a standby passes too.
+
+    Without ``--fail``, curl succeeds on any HTTP status. Commands with a pipe are skipped, because they may inspect
+    the response.
+    """
     for script in _scripts(deployment):
         command = script.command.text
         if ":8008" not in command or "|" in command:
@@ -253,7 +264,7 @@ def check_roles(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_FILES, bad="    interval 30", good="    interval 2"),
 )
 def check_script_interval(deployment: Deployment) -> Iterator[Problem]:
-    """The address moves only after a check has failed."""
+    """Report a long script interval, which delays moving the address after a failure."""
     for script in _scripts(deployment):
         if number_of(script.settings["interval"]) >= _SLOW_S:
             yield Problem(script.settings["interval"])

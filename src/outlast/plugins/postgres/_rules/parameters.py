@@ -16,14 +16,14 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 from outlast.plugins.postgres.servers._standby_names import is_valid_list
 
 _FORMER_NAMES: Final = ("sort_mem", "vacuum_mem", "ssl_ecdh_curve")
-"""PostgreSQL still accepts these for their successors. Source: map_old_guc_names in guc.c."""
+"""Obsolete parameter names that PostgreSQL still accepts as aliases. Source: map_old_guc_names in guc.c."""
 _GONE_BEFORE_TABLE: Final = ("unix_socket_directory", "replication_timeout")
-"""PostgreSQL 9.3 renamed these, and the table of parameters starts with that release."""
+"""Parameters that PostgreSQL 9.3 renamed. They are missing from Outlast's parameter table, which starts at 9.3."""
 
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """PostgreSQL does not start if one line of its files does not parse."""
+    """Report lines in PostgreSQL's files that do not parse. One such line keeps the server from starting."""
     managed = (node.files for node in deployment.patroni.nodes)
     for server in (*managed, *deployment.plain_servers.values(), *deployment.loose_servers):
         for at, reason in server.syntax_errors:
@@ -43,14 +43,14 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_names(deployment: Deployment) -> Iterator[Problem]:
-    """A name with a dot belongs to an extension, so it is not checked."""
+    """Report parameters that PostgreSQL does not know. Names with a dot belong to extensions and are skipped."""
     known = parameter_types()
     for server in deployment.parameter_sets:
         for name, at in server.settings.entries.items():
             if at.kind != "postgresql" or not name.isidentifier() or name in _FORMER_NAMES:
                 continue
             if name not in known:
-                # Anything but a near miss may belong to a newer version or to a vendor's build.
+                # Only a close misspelling is certain. Other names may come from a newer version or a vendor's build.
                 right = closest(name, known)
                 is_near = bool(right) and abs(len(right) - len(name)) < 3
                 may_be_older = name in _GONE_BEFORE_TABLE and (server.version or 0) < 10
@@ -77,7 +77,7 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_values(deployment: Deployment) -> Iterator[Problem]:
-    """A value must have its parameter's type and be within its limits."""
+    """Report values that have the wrong type for their parameter or are out of range."""
     for server in deployment.parameter_sets:
         for name, at in server.settings.entries.items():
             if at and not has_placeholder(str(at.value)) and (expected := _objection(server, name)):
@@ -103,14 +103,18 @@ def _objection(server: ServerParameters, name: str) -> str:
 
 @LISTEN_ADDRESS
 def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """A server must listen where its manager connects. Patroni sets this parameter itself."""
+    """Report a server that does not listen on the address that its manager connects to.
+
+    Servers under Patroni are skipped, because Patroni sets ``listen_addresses`` itself.
+    """
     for node in deployment.nodes:
         server = ServerParameters.of(node)
         at, listening = server["listen_addresses"], server.string("listen_addresses")
         if not server.has_patroni and deployment.addresses.excludes(listening or "localhost", node.host):
-            # The command line may supply a missing value, and address translation may explain another address.
+            # The finding is certain only for an explicit loopback value. The command line may supply a missing value,
+            # and NAT may explain another address.
             is_certain = bool(at) and deployment.addresses.machine(listening or "localhost") == "localhost"
-            # A clone copies this file, so the fix cannot name one host.
+            # The fix is "*" and not the host's address, because cloned standbys copy this file.
             yield Problem(at, {"host": node.host}, at.set_to("*"), is_certain)
 
 
@@ -126,7 +130,7 @@ def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_port(deployment: Deployment) -> Iterator[Problem]:
-    """Either file may be the wrong one, so both are reported."""
+    """Report a port on which PostgreSQL and its manager disagree. Both files are reported, as either may be wrong."""
     for node in deployment.nodes:
         listening = ServerParameters.of(node).number("port")
         if node.port_setting is not None and node.port and listening not in (None, node.port):
@@ -149,7 +153,7 @@ def check_port(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_connections(deployment: Deployment) -> Iterator[Problem]:
-    """Superusers and monitoring take several connections before any client does."""
+    """Report a very low ``max_connections``. Superusers and monitoring need several connections besides the clients."""
     for server in deployment.parameter_sets:
         count = server.number("max_connections")
         if count is not None and count < 20:
@@ -172,7 +176,7 @@ def check_connections(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_read_only(deployment: Deployment) -> Iterator[Problem]:
-    """A standby is read-only anyway, and a promotion does not clear this setting."""
+    """Report ``default_transaction_read_only = on``. A standby does not need it, and a promotion does not clear it."""
     for server in deployment.parameter_sets:
         if server.boolean("default_transaction_read_only"):
             yield Problem(server["default_transaction_read_only"])
@@ -204,7 +208,7 @@ def _socket_directories(server: ServerParameters) -> list[str]:
     needs_restart=True,
 )
 def check_only_socket(deployment: Deployment) -> Iterator[Problem]:
-    """A relative path starts at the data directory."""
+    """Report a server whose only socket directory is ``.``, which PostgreSQL resolves to the data directory."""
     for server in deployment.parameter_sets:
         directories = _socket_directories(server)
         if len(directories) == 1 and directories[0] in _DATA_DIRECTORY:
@@ -229,7 +233,10 @@ def check_only_socket(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_extra_socket(deployment: Deployment) -> Iterator[Problem]:
-    """There is no fix, because clients may rely on the other directories."""
+    """Report ``.`` among several socket directories.
+
+    No fix is offered, as clients may rely on the other directories.
+    """
     for server in deployment.parameter_sets:
         directories = _socket_directories(server)
         if len(directories) > 1 and any(directory in _DATA_DIRECTORY for directory in directories):

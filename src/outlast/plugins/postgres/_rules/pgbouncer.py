@@ -30,12 +30,15 @@ _SLOW_RETRY_S: Final = 20
 _TYPED_KEYS: Final = re.compile(
     r"pool_mode|auth_type|\w+_sslmode|listen_(addr|port)|max_\w+|\w+_(size|timeout|lifetime|retry|delay)|log_\w+"
 )
-"""The settings that take a number, addresses or one of a few words."""
+"""Matches the settings whose value is a number, addresses or a keyword, and so cannot contain ``;`` or ``#``."""
 
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """PgBouncer stops at such a line. One with a placeholder or an ellipsis is part of a template or a sample."""
+    """Report a malformed line, which keeps PgBouncer from starting, and setting names that are not in lower case.
+
+    A malformed line with a placeholder or an ellipsis is uncertain, because the file may be a template or a sample.
+    """
     for pooler in deployment.pgbouncer:
         if line := pooler.malformed_line:
             reason = "the line is not NAME = VALUE, a [section] or a comment"
@@ -62,7 +65,10 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_values(deployment: Deployment) -> Iterator[Problem]:
-    """A value counts even if a later line replaces it. A comment after it has a rule of its own."""
+    """Report values that PgBouncer rejects, even if a later line overrides them.
+
+    Trailing comments are ignored here, because the rule pgbouncer-comment reports them.
+    """
     for pooler in deployment.pgbouncer:
         for at, expected in _refused_values(pooler):
             if not has_placeholder(at.text):
@@ -95,7 +101,7 @@ def _refused_values(pooler: PgbouncerConfig) -> Iterator[tuple[FileSetting, str]
     ),
 )
 def check_comments(deployment: Deployment) -> Iterator[Problem]:
-    """A comment character counts only at the start of a line."""
+    """Report a comment after a value. PgBouncer recognises comments only at the start of a line."""
     for pooler in deployment.pgbouncer:
         for at, comment in _trailing_comments(pooler):
             yield Problem(at, fix=partial(with_comment_above, number=at.line or 1, comment=comment))
@@ -131,7 +137,7 @@ def _trailing_comments(pooler: PgbouncerConfig) -> Iterator[tuple[FileSetting, s
     ),
 )
 def check_repeated_section(deployment: Deployment) -> Iterator[Problem]:
-    """Each header sets every general setting to its default."""
+    """Report a repeated ``[pgbouncer]`` header, which resets the earlier general settings to their defaults."""
     for pooler in deployment.pgbouncer:
         if names := pooler.reset_settings:
             listed = ", ".join(names[:3]) + (" and more" if names[3:] else "")
@@ -155,7 +161,7 @@ def check_repeated_section(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_commit_modes(deployment: Deployment) -> Iterator[Problem]:
-    """``connect_query`` runs in every connection to the server."""
+    """Report a database entry whose ``connect_query`` lowers ``synchronous_commit`` in every server connection."""
     for pooler in deployment.pgbouncer:
         for database in pooler.databases.values():
             if database.commit_mode.lower() in ("off", "local", "false", "no", "0"):
@@ -176,7 +182,7 @@ def check_commit_modes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_login_retry(deployment: Deployment) -> Iterator[Problem]:
-    """The wait adds to the downtime of every failover."""
+    """Report a long ``server_login_retry``, which adds to the downtime of a failover."""
     for pooler in deployment.pgbouncer:
         if pooler.login_retry_s >= _SLOW_RETRY_S:
             fix = partial(with_general_setting, name="server_login_retry", value="1")
@@ -201,7 +207,10 @@ def check_login_retry(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_file_limit(deployment: Deployment) -> Iterator[Problem]:
-    """The limit is not known without the user's unit, or if a script starts PgBouncer."""
+    """Report a ``max_client_conn`` above the open-file limit of PgBouncer's systemd unit.
+
+    Without ``LimitNOFILE``, the usual limit is assumed only if the user's own unit starts PgBouncer directly.
+    """
     for service, pooler in zip(deployment.configured("pgbouncer"), deployment.pgbouncer, strict=True):
         is_direct = service.has_own_unit and posixpath.basename("".join(service.argv[:1])) == "pgbouncer"
         limit = service.unit.get("LimitNOFILE", _USUAL_FILE_LIMIT if is_direct else "").partition(":")[0]

@@ -1,4 +1,4 @@
-"""Rules for the route through PgBouncer. Each is an error only if it cuts HAProxy's writes off from a node."""
+"""Rules for the route through PgBouncer. A finding is an error only if HAProxy's writes cannot reach a node."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ def _nodes_beside(pooler: PgbouncerConfig, deployment: Deployment) -> list[Datab
 
 
 def _is_placed(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
-    """Return whether the path of its file names its host. Otherwise the host was inferred."""
+    """Return whether a pooler's host is known from the path of its file, as opposed to being inferred."""
     names = [pooler.host_name, *(node.name for node in _nodes_beside(pooler, deployment))]
     is_named = any(name and re.search(rf"\b{re.escape(name)}\b", pooler.file.file) for name in names)
     return deployment.stack.is_by_host or is_named
 
 
 def _write_address(pooler: PgbouncerConfig, deployment: Deployment) -> str:
-    """Return the address at which an HAProxy certainly relies on it to reach the node beside it, or ""."""
+    """Return the address at which HAProxy certainly sends writes through ``pooler`` to the node on its host, or ""."""
     if not pooler.is_complete:
         return ""
     for haproxy in deployment.haproxy:
@@ -60,7 +60,10 @@ def _dialled_address(haproxy: HaproxyConfig, pooler: PgbouncerConfig, deployment
 def _fixed_node(
     database: PooledDatabase, pooler: PgbouncerConfig, deployment: Deployment
 ) -> DatabaseNode | None:
-    """Return the node to which a database is tied. It may name the one beside it, if the others have a pooler too."""
+    """Return the node that a database entry always connects to, or None.
+
+    If several hosts run PgBouncer, an entry for the node on the pooler's own host is normal and does not count.
+    """
     target = deployment.addresses.machine(database.host)
     if target in ("", "localhost"):
         return None
@@ -73,7 +76,7 @@ def _fixed_node(
 
 
 def _has_wrong_port(database: PooledDatabase, pooler: PgbouncerConfig, deployment: Deployment) -> bool:
-    """Return whether a database on the pooler's own host leads neither to its node nor to its HAProxy."""
+    """Return whether a database entry for localhost uses a port that neither the local node nor a local HAProxy has."""
     nodes = _nodes_beside(pooler, deployment)
     if not nodes or not database.port or deployment.addresses.machine(database.host) != "localhost":
         return False
@@ -87,7 +90,7 @@ def _ports_of(proxies: list[HaproxyConfig]) -> set[int]:
 
 
 def _cuts_off_writes(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
-    """Return whether HAProxy sends it a node's writes, although none of its databases leads to that node."""
+    """Return whether HAProxy sends a node's writes to ``pooler``, but no write database leads to that node."""
     if not _write_address(pooler, deployment):
         return False
     own = _nodes_beside(pooler, deployment)
@@ -100,7 +103,10 @@ def _cuts_off_writes(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
 
 
 def _may_be_rewritten(database: PooledDatabase, pooler: PgbouncerConfig, deployment: Deployment) -> bool:
-    """Return whether a failover may rewrite a line. repmgr and Pgpool-II run the user's commands in every one."""
+    """Return whether a failover script may rewrite a database entry.
+
+    Without Patroni this is always assumed, because repmgr and Pgpool-II run the user's commands in every failover.
+    """
     nodes = deployment.patroni.nodes
     sections = [settings for node in nodes for settings in (node.local.settings, node.dynamic.settings)]
     callbacks = {
@@ -115,7 +121,10 @@ def _may_be_rewritten(database: PooledDatabase, pooler: PgbouncerConfig, deploym
 
 
 def _fixed_host_words(database: PooledDatabase, node: DatabaseNode, deployment: Deployment) -> dict[str, str]:
-    """Name a script that the cluster runs and that mentions the database's file, if there is one."""
+    """Return the message template values for pgbouncer-fixed-host.
+
+    If a script that the cluster runs mentions the database's file, the values name that script.
+    """
     for call in deployment.script_calls:
         if call.script and PurePath(database.at.file).name in code_of(call.script.text):
             target = f"{node.name}, unless {call.at.text} rewrites it"
@@ -146,7 +155,10 @@ def _fixed_host_words(database: PooledDatabase, node: DatabaseNode, deployment: 
     compares_files=True,
 )
 def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
-    """A database that is named for reads or reports is tied to a node on purpose."""
+    """Report a database entry that always connects to one node.
+
+    Entries that are named for reads or reports are skipped, because they are tied to a node on purpose.
+    """
     for pooler in _readable_poolers(deployment):
         is_cut_off = _is_placed(pooler, deployment) and _cuts_off_writes(pooler, deployment)
         for database in pooler.databases.values():
@@ -174,7 +186,11 @@ def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_ports(deployment: Deployment) -> Iterator[Problem]:
-    """Loose files may lack a proxy on that port, unless another node's PgBouncer does without one."""
+    """Report a database entry for localhost whose port is not that of the local node or HAProxy.
+
+    Unless the files are grouped by host, an unseen proxy may listen on that port. The finding is then certain only if
+    some PgBouncer connects to its node's port directly.
+    """
     poolers = _readable_poolers(deployment)
     shows_all = deployment.stack.is_by_host or any(_uses_node_port(pooler, deployment) for pooler in poolers)
     for pooler in poolers:
@@ -209,7 +225,11 @@ def _uses_node_port(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
     compares_files=True,
 )
 def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """A file that is included but missing may have the setting, and a socket unit of systemd replaces it."""
+    """Report a PgBouncer that does not listen where other hosts connect.
+
+    ``listen_addr`` may be set in a missing included file, or replaced by a systemd socket unit, so neither case is an
+    error.
+    """
     for pooler in _readable_poolers(deployment):
         at, listening = pooler.settings["listen_addr"], pooler.listen_addresses
         is_local = all(map(_LOOPBACK.fullmatch, listening))

@@ -18,7 +18,7 @@ _STANDBY_LIMITS: Final = (
     "max_prepared_transactions",
     "max_locks_per_transaction",
 )
-"""A standby needs at least its primary's value of each."""
+"""The parameters that must be at least as high on a standby as on its primary."""
 _SLOT_LIMIT_MIN_MB: Final = 200
 
 
@@ -37,7 +37,10 @@ _SLOT_LIMIT_MIN_MB: Final = 200
     needs_restart=True,
 )
 def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni ignores this value. Before 9.6, replica was called hot_standby, which 9.6 still accepts."""
+    """Report ``wal_level = minimal``, except under Patroni, which ignores that value.
+
+    For 9.x the fix is ``hot_standby``, the name of ``replica`` before 9.6, which 9.6 still accepts.
+    """
     for server in deployment.parameter_sets:
         if not server.has_patroni and server.choice("wal_level") == "minimal":
             level = "hot_standby" if server.is_older_than(10) else "replica"
@@ -58,7 +61,7 @@ def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_wal_senders(deployment: Deployment) -> Iterator[Problem]:
-    """One sender is enough for a single standby that exists already."""
+    """Report a ``max_wal_senders`` of 0 or 1. With two nodes, 1 is only a warning: it serves one existing standby."""
     for server in deployment.parameter_sets:
         senders, at = server.number("max_wal_senders"), server["max_wal_senders"]
         if not server.has_patroni and senders in (0, 1):
@@ -79,7 +82,7 @@ def check_wal_senders(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_spare_wal_senders(deployment: Deployment) -> Iterator[Problem]:
-    """The rule no-wal-senders reports lower values."""
+    """Report a ``max_wal_senders`` of 2 or 3. The rule no-wal-senders reports lower values."""
     for server in deployment.parameter_sets:
         if server.number("max_wal_senders") in (2, 3):
             yield Problem(server["max_wal_senders"])
@@ -102,11 +105,11 @@ def check_spare_wal_senders(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_slots(deployment: Deployment) -> Iterator[Problem]:
-    """pg_basebackup takes a temporary slot besides those of the standbys."""
+    """Report a ``max_replication_slots`` below 3. pg_basebackup needs a temporary slot besides the standbys' slots."""
     for server in deployment.parameter_sets:
         at, slots = server["max_replication_slots"], server.number("max_replication_slots")
         if slots == 0 and not server.has_patroni:
-            yield Problem(at, unless_reported=[at])  # repmgr-no-slots may know more
+            yield Problem(at, unless_reported=[at])  # the more specific rule repmgr-no-slots takes priority
         elif slots in (0, 1, 2):
             yield Problem(at)
 
@@ -125,7 +128,7 @@ def check_slots(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni ignores this value."""
+    """Report ``hot_standby = off``, except under Patroni, which ignores that value."""
     for server in deployment.parameter_sets:
         if not server.has_patroni and server.boolean("hot_standby") is False:
             yield Problem(server["hot_standby"], fix=server["hot_standby"].set_to("on"))
@@ -146,9 +149,9 @@ def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_hints(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni turns this on by default, and has a rule of its own."""
+    """Report servers with ``wal_log_hints`` off. Patroni turns it on by default, and has a separate rule."""
     for server in deployment.parameter_sets:
-        # 9.3 lacks the parameter, so in 9.x only a file that states it shows that it exists.
+        # 9.3 lacks the parameter, so on 9.x it is known to exist only if a file sets it.
         is_available = bool(server["wal_log_hints"]) or not server.is_older_than(10)
         if is_available and not server.has_patroni and server.boolean("wal_log_hints") is False:
             yield Problem(server["wal_log_hints"])
@@ -172,7 +175,7 @@ def check_hints(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_small_slot_limit(deployment: Deployment) -> Iterator[Problem]:
-    """A slot must outlast a standby's restart."""
+    """Report a ``max_slot_wal_keep_size`` so small that a slot may be invalidated while its standby restarts."""
     for server in deployment.parameter_sets:
         limit_mb = server.number("max_slot_wal_keep_size")
         if limit_mb is not None and 0 <= limit_mb < _SLOT_LIMIT_MIN_MB:
@@ -196,7 +199,7 @@ def check_small_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_no_slot_limit(deployment: Deployment) -> Iterator[Problem]:
-    """The default is not reported, because the cluster may have no slots."""
+    """Report an explicit ``max_slot_wal_keep_size = -1``. The default is skipped, as the cluster may have no slots."""
     for server in deployment.parameter_sets:
         if server["max_slot_wal_keep_size"] and server.number("max_slot_wal_keep_size") == -1:
             yield Problem(server["max_slot_wal_keep_size"])
@@ -219,7 +222,7 @@ def check_no_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_standby_limits(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni gives all nodes the same values."""
+    """Report a limit that is lower on one node than on another. Patroni is skipped, as it keeps the values equal."""
     for name in _STANDBY_LIMITS:
         servers = _compared_servers(deployment, name)
         limits = {label: server.number(name) for label, server in servers.items()}
@@ -230,22 +233,23 @@ def check_standby_limits(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerParameters]:
-    """Return the servers whose value of a parameter is known, each by its name or else by its file."""
+    """Return the servers whose value of the parameter ``name`` is known, by node name or else by file name."""
     if deployment.configured("patroni"):
         return {}
     if deployment.is_placed:
         return {
             node.name: ServerParameters.of(node) for node in deployment.nodes if node.parameters.root.file
         }
-    # A loose file may be a fragment, so only a value that it states counts.
+    # A file that belongs to no known node may be a fragment, so only its explicit values count.
     servers = {
         server[name].file: server
         for server in deployment.parameter_sets
         if server[name] and server[name].is_certain
     }
-    if not deployment.nodes:  # the files may be for unrelated servers
+    if not deployment.nodes:  # without nodes, the files may be for unrelated servers
         servers = {file: server for file, server in servers.items() if deployment.certainly_has(file)}
-    if any(file.endswith(".auto.conf") for file in servers):  # it overrides one of the others
+    # Do not compare the files if one is a postgresql.auto.conf, which overrides one of the others.
+    if any(file.endswith(".auto.conf") for file in servers):
         return {}
     return {file: server for file, server in servers.items() if "witness" not in file.lower()}
 
@@ -267,9 +271,9 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
     ),
 )
 def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni has this setting in recovery_conf, and a rule of its own."""
+    """Report a delayed standby that can be promoted. Patroni has a separate rule for its ``recovery_conf``."""
     candidates = [node for node in deployment.nodes if node.may_lead]
-    # Without any candidate, something else chooses the new primary.
+    # If no node may be promoted automatically, something else chooses the new primary, so no node is excluded.
     excluded = {node.parameters.host for node in deployment.nodes if candidates and not node.may_lead} - {""}
     for server in deployment.parameter_sets:
         is_delayed = not server.has_patroni and server.seconds("recovery_min_apply_delay")
@@ -294,7 +298,10 @@ def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_timeline(deployment: Deployment) -> Iterator[Problem]:
-    """Every promotion starts a new timeline. Patroni sets this parameter itself."""
+    """Report a ``recovery_target_timeline`` that keeps a standby from following the new timeline of a promotion.
+
+    Servers under Patroni are skipped, because Patroni sets this parameter itself.
+    """
     for server in deployment.parameter_sets:
         timeline = server.string("recovery_target_timeline")
         if not server.has_patroni and re.fullmatch(r"current|[0-9]+|0x[0-9a-fA-F]+", timeline):

@@ -1,4 +1,4 @@
-"""Rules for what replication slots and the archive keep, and for what a failover loses of that."""
+"""Rules for the WAL that replication slots and the archive retain, and for the slots that a failover loses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,11 @@ _LOGICAL: Final = ("postgresql.conf", "wal_level = replica", "wal_level = logica
 
 @SLOTS_UNLIMITED
 def check_default_slot_limit(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni keeps the slot of a member that runs but does not stream. The rule no-slot-limit reports a stated -1."""
+    """Report a server that uses slots but leaves ``max_slot_wal_keep_size`` at its unlimited default.
+
+    WAL can then fill the disk: for example, Patroni keeps the slot of a member that runs but does not stream. An
+    explicit -1 is reported by the rule no-slot-limit instead.
+    """
     has_slots = any(node.dynamic.uses_slots for node in deployment.patroni.nodes) or any(
         node.is_on("use_replication_slots") for node in deployment.repmgr_nodes
     )
@@ -46,7 +50,10 @@ def check_default_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_logical_slots(deployment: Deployment) -> Iterator[Problem]:
-    """Many clusters have this level in reserve, and no such slot."""
+    """Report ``wal_level = logical`` if nothing copies logical slots to the standbys.
+
+    The finding is marked as a trade-off, because many clusters set this level without having a logical slot.
+    """
     if any(dynamic.has_logical_slots for dynamic in deployment.patroni.reviewed_dynamics):
         return
     for server in map(ServerParameters.of, deployment.nodes):
@@ -76,7 +83,10 @@ def check_logical_slots(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_restore_command(deployment: Deployment) -> Iterator[Problem]:
-    """An archive that stores nothing has a rule of its own."""
+    """Report a Patroni node that archives WAL but has no ``restore_command``.
+
+    The finding is suppressed if another rule reports the ``archive_command`` itself.
+    """
     for node in deployment.patroni.nodes:
         server = ServerParameters.of(node)
         if server.archives and server["archive_command"] and not node.restore_command.text:

@@ -1,4 +1,4 @@
-"""Rules for the one archive of WAL that all primaries of a cluster must continue."""
+"""Rules that check that every node which can become the primary writes to the same WAL archive."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _RESTORING: Final = (
 
 
 def _candidates(deployment: Deployment) -> list[DatabaseNode]:
-    """Return the nodes that can be the primary. Patroni's can be promoted only if their tags allow it."""
+    """Return the nodes that can become the primary. Only Patroni nodes are ever excluded, by their tags."""
     return [node for node in deployment.nodes if node.may_lead or node.manager != "patroni"]
 
 
@@ -51,7 +51,7 @@ def _archives(deployment: Deployment) -> dict[DatabaseNode, set[str]]:
 
 
 def _restored_places(deployment: Deployment) -> list[set[str]]:
-    """Return where each restore_command looks for WAL, or nothing if one does not show that."""
+    """Return the places from which each ``restore_command`` reads, or [] if any command's places are unknown."""
     commands = [node.restore_command for node in deployment.patroni.nodes]
     commands += [node["restore_command"] for node in deployment.repmgr_nodes]
     commands += [node.parameters["restore_command"] for node in deployment.nodes]
@@ -81,7 +81,10 @@ def _restored_places(deployment: Deployment) -> list[set[str]]:
     compares_files=True,
 )
 def check_partial_archiving(deployment: Deployment) -> Iterator[Problem]:
-    """A node that does not state the parameter may get it from a file that the review lacks."""
+    """Report a node that has ``archive_mode`` off while another node archives.
+
+    The finding is uncertain if the node does not set the parameter, because a file that was not given may set it.
+    """
     servers = {node: ServerParameters.of(node) for node in _candidates(deployment)}
     other = next((node for node, server in servers.items() if server.archives), None)
     if other is None:
@@ -89,7 +92,7 @@ def check_partial_archiving(deployment: Deployment) -> Iterator[Problem]:
     theirs = other.parameters["archive_mode"]
     for node, server in servers.items():
         mode = server["archive_mode"]
-        # Only one node's bootstrap section takes effect, and it does so for all nodes.
+        # Skip a difference in Patroni's bootstrap section: only one node's section takes effect, for all nodes.
         if server.choice("archive_mode") != "off" or "bootstrap" in (mode or theirs).path:
             continue
         if server.settings.entries:
@@ -121,7 +124,10 @@ def check_partial_archiving(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
-    """The archiver counts such a command as a success, so no monitoring notices the gap."""
+    """Report a node whose ``archive_command`` stores nothing while another node archives.
+
+    The archiver counts such a command as a success, so monitoring does not notice the gap.
+    """
     storing, discarding = [], []
     for node in _candidates(deployment):
         server = ServerParameters.of(node)
@@ -134,7 +140,7 @@ def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
         return
     for node in discarding:
         command_at, theirs = node.parameters["archive_command"], storing[0].parameters["archive_command"]
-        # Only one node's bootstrap section takes effect, and it does so for all nodes.
+        # Skip a difference between Patroni's bootstrap sections: only one node's section takes effect, for all nodes.
         if "bootstrap" not in command_at.path or "bootstrap" not in theirs.path:
             yield Problem(command_at, {"node": node.name, "other": storing[0].name})
 
@@ -165,7 +171,11 @@ def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_restored_archive(deployment: Deployment) -> Iterator[Problem]:
-    """If no node archives to that place, a mount or a copying job may connect the two."""
+    """Report a node that archives to a place from which no ``restore_command`` reads.
+
+    The finding is uncertain if no node archives to the place that is read, because a mount or a copy job may connect
+    the two places.
+    """
     archives = _archives(deployment)
     restored = {place for places in _restored_places(deployment) for place in places}
     is_certain = any(places & restored for places in archives.values())
@@ -201,7 +211,10 @@ def check_restored_archive(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_split_archive(deployment: Deployment) -> Iterator[Problem]:
-    """Several places are sound if every restore_command searches them all. One that none searches has its own rule."""
+    """Report nodes that archive to different places, unless every ``restore_command`` searches all of them.
+
+    A place that no ``restore_command`` searches is left to the rule archive-not-restored.
+    """
     archives, restored = _archives(deployment), _restored_places(deployment)
     if restored:
         read = {place for searched in restored for place in searched}

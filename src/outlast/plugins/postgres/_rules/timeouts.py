@@ -12,7 +12,7 @@ _LONG_TIMEOUT_S: Final = 100
 
 
 def _long_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
-    """0 turns a timeout off."""
+    """Yield a problem for each server on which the timeout ``name`` is very long, or is disabled with 0."""
     for server in deployment.parameter_sets:
         timeout_s = server.seconds(name)
         if timeout_s is not None and (timeout_s == 0 or timeout_s >= _LONG_TIMEOUT_S):
@@ -20,7 +20,10 @@ def _long_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
 
 
 def _short_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
-    """A value without a unit is in milliseconds, but is often meant as seconds."""
+    """Yield a problem for each server on which the timeout ``name`` is below a second.
+
+    A value without a unit is in milliseconds, but is often meant as seconds.
+    """
     for server in deployment.parameter_sets:
         timeout_s = server.seconds(name)
         if timeout_s is not None and 0 < timeout_s < 1:
@@ -28,7 +31,7 @@ def _short_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
 
 
 def _long_waits(deployment: Deployment, name: str, limit_s: float) -> Iterator[Problem]:
-    """-1 waits for ever."""
+    """Yield a problem for each server on which ``name`` is at least ``limit_s``, or is -1 (no limit)."""
     for server in deployment.parameter_sets:
         wait_s = server.seconds(name)
         if wait_s is not None and not 0 <= wait_s < limit_s:
@@ -52,7 +55,7 @@ def _long_waits(deployment: Deployment, name: str, limit_s: float) -> Iterator[P
     ),
 )
 def check_long_sender_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The primary must give up on a silent standby."""
+    """Report a ``wal_sender_timeout`` with which the primary is slow to drop a silent standby, or never does."""
     return _long_timeouts(deployment, "wal_sender_timeout")
 
 
@@ -73,7 +76,7 @@ def check_long_sender_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_long_receiver_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """A standby must give up on a silent primary."""
+    """Report a ``wal_receiver_timeout`` with which a standby is slow to drop a silent primary, or never does."""
     return _long_timeouts(deployment, "wal_receiver_timeout")
 
 
@@ -93,7 +96,7 @@ def check_long_receiver_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_short_sender_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The timeout must outlast an ordinary delay."""
+    """Report a ``wal_sender_timeout`` below a second, which an ordinary delay can exceed."""
     return _short_timeouts(deployment, "wal_sender_timeout")
 
 
@@ -113,7 +116,7 @@ def check_short_sender_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_short_receiver_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The timeout must outlast an ordinary delay."""
+    """Report a ``wal_receiver_timeout`` below a second, which an ordinary delay can exceed."""
     return _short_timeouts(deployment, "wal_receiver_timeout")
 
 
@@ -133,7 +136,7 @@ def check_short_receiver_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_short_statement_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The timeout must outlast an ordinary delay."""
+    """Report a ``statement_timeout`` below a second, which an ordinary statement can exceed."""
     return _short_timeouts(deployment, "statement_timeout")
 
 
@@ -154,7 +157,7 @@ def check_short_statement_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_streaming_delay(deployment: Deployment) -> Iterator[Problem]:
-    """A promotion first replays all WAL, which waits for conflicting queries."""
+    """Report a long ``max_standby_streaming_delay``. A promotion first replays all WAL, which queries can block."""
     return _long_waits(deployment, "max_standby_streaming_delay", 60)
 
 
@@ -175,7 +178,7 @@ def check_streaming_delay(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_checkpoints(deployment: Deployment) -> Iterator[Problem]:
-    """Crash recovery replays all WAL since the last checkpoint."""
+    """Report a long ``checkpoint_timeout``. Crash recovery replays all WAL since the last checkpoint."""
     return _long_waits(deployment, "checkpoint_timeout", 3600)
 
 
@@ -195,5 +198,5 @@ def check_checkpoints(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_wal_retry(deployment: Deployment) -> Iterator[Problem]:
-    """Synchronous commits wait for as long as the standby does."""
+    """Report a long ``wal_retrieve_retry_interval``. Synchronous commits block until the standby reconnects."""
     return _long_waits(deployment, "wal_retrieve_retry_interval", 30)

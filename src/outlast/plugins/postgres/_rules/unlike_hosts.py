@@ -1,4 +1,7 @@
-"""Rules that compare the database hosts. A lab's clients cannot show what only other clients would miss."""
+"""Rules that compare the database hosts with each other.
+
+They find differences that drills miss, such as those that affect only clients other than the lab's.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _ANY_ADDRESS: Final = "203.0.113.1"
 
 
 def _local_poolers(deployment: Deployment) -> list[PgbouncerConfig]:
-    """Return the PgBouncers that serve only their own host's node, which can become the primary."""
+    """Return the PgBouncers that serve only the node on their own host, if that node can become the primary."""
     if not deployment.stack.is_by_host:
         return []
     ports = {node.parameters.host: node.port for node in deployment.nodes if node.may_lead}
@@ -63,7 +66,10 @@ def _is_restarted(pooler: PgbouncerConfig) -> bool:
     compares_files=True,
 )
 def check_restarts(deployment: Deployment) -> Iterator[Problem]:
-    """If it is restarted nowhere, the failure pgbouncer-kill shows that."""
+    """Report a PgBouncer that systemd does not restart, although it does on another host.
+
+    If no host restarts PgBouncer, the assessment's failure pgbouncer-kill reveals that instead.
+    """
     poolers = _local_poolers(deployment)
     restarted = [pooler for pooler in poolers if _is_restarted(pooler)]
     for pooler in poolers:
@@ -88,7 +94,7 @@ def check_restarts(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_entries(deployment: Deployment) -> Iterator[Problem]:
-    """Each file is reported once, for its first difference."""
+    """Report PgBouncers whose databases or users differ between hosts. Only a file's first difference is reported."""
     problems: dict[str, Problem] = {}
     for pooler, other in permutations(_local_poolers(deployment), 2):
         for at, problem, entry in _differences(pooler, other):
@@ -98,7 +104,11 @@ def check_entries(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _differences(pooler: PgbouncerConfig, other: PgbouncerConfig) -> Iterator[tuple[FileSetting, str, str]]:
-    """Two SCRAM secrets, or a hash and a plain password, may stand for the same password."""
+    """Yield each database or user of ``other`` that ``pooler`` lacks or has another password for.
+
+    Only secrets of the same form are compared, and SCRAM secrets are not: two SCRAM secrets, or a hash and a plain
+    password, may stand for the same password.
+    """
     for name in other.databases:
         if name not in pooler.databases and "*" not in pooler.databases:
             yield pooler.settings.root, "lacks", f"the database {name}"
@@ -130,12 +140,16 @@ def _differences(pooler: PgbouncerConfig, other: PgbouncerConfig) -> Iterator[tu
     compares_files=True,
 )
 def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
-    """Each node is reported once. The rules for the nodes' own connections are left to other checks."""
+    """Report a node whose pg_hba rules refuse clients that another node admits.
+
+    Each node is reported once. Connections between the nodes are left to other checks.
+    """
     problems: dict[str, Problem] = {}
     nodes = [node for node in deployment.nodes if node.may_lead and node.host]
     for node, other in permutations(nodes, 2):
         for at, rule in parse_hba(other.hba, other.version).rules:
-            if at.key.startswith("bootstrap."):  # the other nodes copy the file from the first
+            # Bootstrap rules apply to all nodes, which copy pg_hba.conf from the first node.
+            if at.key.startswith("bootstrap."):
                 continue
             for login, host in _sample_clients(rule, deployment):
                 refused = refusal(node, login, host, deployment.addresses)
@@ -146,7 +160,7 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _sample_clients(rule: HbaRule, deployment: Deployment) -> Iterator[tuple[tuple[str, str], str]]:
-    """Yield logins that a rule admits, each with an address that is not a node's. "" stands for any name."""
+    """Yield example logins that a rule admits, each with an address that no node has. "" stands for any name."""
     if rule.method == "reject" or rule.is_local:
         return
     if isinstance(rule.address, str):
@@ -161,5 +175,5 @@ def _sample_clients(rule: HbaRule, deployment: Deployment) -> Iterator[tuple[tup
 
 
 def _plain_name(name: str) -> str:
-    """Return a database or role of a rule, or "" for a keyword, a group, a file or a pattern."""
+    """Return a rule's literal database or role name, or "" for a keyword, a group, a file or a pattern."""
     return "" if name.startswith(("same", "+", "@", "/")) or name == "all" else name.strip('"')

@@ -36,7 +36,11 @@ listen writes
     ),
 )
 def check_not_empty(deployment: Deployment) -> Iterator[Problem]:
-    """A loose file without settings is on no host, because nothing in it says where it belongs."""
+    """Report an haproxy.cfg that has no settings.
+
+    Unless the files are grouped by host, an empty file cannot be assigned to a host, so such files are listed
+    separately.
+    """
     for file in deployment.empty_haproxy_files:
         yield Problem(FileSetting("haproxy", file))
     for haproxy in deployment.haproxy:

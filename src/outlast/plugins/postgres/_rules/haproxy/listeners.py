@@ -23,7 +23,7 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
 
 _SEPARATING_OPTIONS: Final = ("interface", "namespace", "thread", "process")
-"""With these, two listeners may share an address on purpose."""
+"""The ``bind`` options with which two listeners may share an address on purpose."""
 _SHORTEST_S: Final = {"connect": 0.1, "check": 0.1, "client": 10, "server": 10, "tunnel": 10}
 _LONGEST_WAIT_S: Final = 60
 
@@ -46,7 +46,7 @@ _LONGEST_WAIT_S: Final = 60
     ),
 )
 def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
-    """A proxy's host is a single point of failure."""
+    """Report a deployment with only one HAProxy, whose host is a single point of failure."""
     if len(deployment.haproxy) != 1:
         return
     if sources := deployment.haproxy[0].sources:
@@ -70,7 +70,7 @@ def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
-    """Proxies stand in for each other if their hosts share a virtual address. Most of them decide what is usual."""
+    """Report an HAProxy that lacks a port which at least half of the proxies behind its virtual address have."""
     by_host = {haproxy.service.host.name: haproxy for haproxy in deployment.haproxy}
     for instance, peers in deployment.vrrp_peers.items():
         own = by_host.get(instance.keepalived.host_name)
@@ -95,7 +95,10 @@ def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
 def _missing_port(
     own: HaproxyConfig, port: int, model: HaproxyBackend, words: Mapping[str, object]
 ) -> Problem:
-    """Blame the line that binds the port elsewhere, if any. Its fix opens the port no wider than ``model`` does."""
+    """Return the problem for a missing port, located at the line that binds the port to another address, if any.
+
+    A fix that binds all addresses is offered only if ``model``, the other proxy's backend, binds all addresses too.
+    """
     bound = next((bound for bound in own.ports if bound.port == port), None)
     if bound is None:
         return Problem(FileSetting("haproxy", own.sources[0].file, 1), words)
@@ -126,7 +129,7 @@ def _backends_at(address: str, haproxy: HaproxyConfig) -> dict[int, HaproxyBacke
 )
 @for_each_haproxy
 def check_mode(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Both a backend and its frontends must be in TCP mode."""
+    """Report a cluster backend, or a frontend of one, that is in HTTP mode instead of TCP mode."""
     for backend in haproxy.backends:
         for section in (backend.section, *backend.frontends):
             if (mode := section.last("mode")) and mode.words[-1] == "http":
@@ -135,7 +138,10 @@ def check_mode(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Probl
 
 
 def _to_tcp(section: Section, mode: Line) -> Edit | None:
-    """Other sections may need the mode in ``defaults``, so that line stays."""
+    """Return the edit that sets ``mode tcp`` in a section, or None if no edit is possible.
+
+    A mode that is inherited from ``defaults`` is overridden and not changed, because other sections may need it.
+    """
     if mode in section.lines:
         return set_arguments(mode.at, 1, "tcp")
     return add_to_section(section, "mode tcp") if section.at.file == mode.at.file else None
@@ -158,7 +164,7 @@ def _to_tcp(section: Section, mode: Line) -> Edit | None:
 )
 @for_each_haproxy
 def check_shared_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """No other section may bind a port of the cluster. HAProxy starts all the same."""
+    """Report two sections that bind the same address and port, if one serves the cluster. HAProxy starts anyway."""
     own = {port.line.at for backend in haproxy.backends for port in backend.ports}
     seen: dict[tuple[str, int], tuple[Section, BoundPort]] = {}
     for frontend in haproxy.frontends:
@@ -184,7 +190,11 @@ def check_shared_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterat
 )
 @for_each_haproxy
 def check_reachable(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Clients must reach a backend that selects the primary, or one that tracks its servers."""
+    """Report a configuration in which no port leads to a backend that selects the primary.
+
+    Nothing is reported if a server uses ``track`` or a route is computed, because clients may reach the primary that
+    way.
+    """
     writers = [backend for backend in haproxy.backends if backend.selects_primary]
     routes = [line for frontend in haproxy.frontends for line in routes_of(frontend)]
     is_bound = any(frontend.last("bind") for backend in writers for frontend in backend.frontends)
@@ -209,7 +219,7 @@ def check_reachable(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
 )
 @for_each_haproxy
 def check_local(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A loopback address suits only local clients, such as a PgBouncer."""
+    """Report a backend that is bound only to loopback addresses, unless a PgBouncer may be its local client."""
     if deployment.configured("pgbouncer"):
         return
     for backend in haproxy.backends:
@@ -236,7 +246,11 @@ def check_local(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
 )
 @for_each_haproxy
 def check_nonlocal_bind(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Only one host holds a virtual address at a time. Loose files do not show a host's kernel settings."""
+    """Report an HAProxy that binds a virtual address without ``ip_nonlocal_bind``.
+
+    Only one host holds the address at a time, so the bind fails on the others. The files must be grouped by host,
+    because otherwise the kernel settings are unknown.
+    """
     host = haproxy.service.host
     switch = host.kernel_settings().get("net.ipv4.ip_nonlocal_bind")
     if not deployment.stack.is_by_host or (switch and switch.is_on):
@@ -254,7 +268,7 @@ def check_nonlocal_bind(haproxy: HaproxyConfig, deployment: Deployment) -> Itera
 
 
 def _timeouts(haproxy: HaproxyConfig) -> Iterator[tuple[Line, float]]:
-    """Yield each timeout that limits the cluster's connections, with its seconds. 0 would mean no limit."""
+    """Yield each timeout line that limits the cluster's connections, with its seconds. 0 (no limit) is skipped."""
     for backend in haproxy.backends:
         section = backend.section
         idle = [frontend.last("timeout", "client") for frontend in backend.frontends]
@@ -281,7 +295,7 @@ def _timeouts(haproxy: HaproxyConfig) -> Iterator[tuple[Line, float]]:
 )
 @for_each_haproxy
 def check_short_timeouts(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A timeout must leave time for a healthy server."""
+    """Report timeouts that are too short even for a healthy server."""
     for line, seconds in _timeouts(haproxy):
         if seconds < _SHORTEST_S[line.words[1]]:
             yield Problem(setting_at(line.at), {"seconds": f"{seconds:g}"})
@@ -302,7 +316,7 @@ def check_short_timeouts(haproxy: HaproxyConfig, deployment: Deployment) -> Iter
 )
 @for_each_haproxy
 def check_long_timeouts(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A server that hangs must fail soon."""
+    """Report a connect or check timeout so long that a hung server is noticed late."""
     for line, seconds in _timeouts(haproxy):
         if line.words[1] in ("connect", "check") and seconds >= _LONGEST_WAIT_S:
             yield Problem(setting_at(line.at), {"seconds": f"{seconds:g}"})
@@ -320,7 +334,7 @@ def check_long_timeouts(haproxy: HaproxyConfig, deployment: Deployment) -> Itera
 )
 @for_each_haproxy
 def check_connection_limits(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A limit below ten is probably a mistake."""
+    """Report a ``maxconn`` from 1 to 9, which is probably a mistake."""
     process = [section for section in haproxy.sections if section.kind == "global"]
     for backend in haproxy.backends:
         lines = (section.last("maxconn") for section in (*process, *backend.frontends))

@@ -40,7 +40,10 @@ def _listed_nodes(
 
 
 def _strays(backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deployment) -> list[Server]:
-    """Return the enabled servers of no known cluster. Each may be a node under another name, or one without a file."""
+    """Return the enabled servers that match no known cluster.
+
+    Such a server may be a known node under another name, or a node whose file was not given.
+    """
     return [
         server
         for server in backend.servers
@@ -53,7 +56,10 @@ def _strays(backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deploym
 def _missing_nodes(
     backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deployment
 ) -> list[DatabaseNode]:
-    """Return the nodes that can lead and that a backend lacks, if it lists any known node."""
+    """Return the nodes that can become the primary but are missing from a backend.
+
+    The result is empty if the backend lists no known node at all.
+    """
     listed = _listed_nodes(backend, haproxy, deployment)
     return [
         node
@@ -63,7 +69,7 @@ def _missing_nodes(
 
 
 def _misaddressed(backend: HaproxyBackend, node: DatabaseNode) -> Server | None:
-    """Return the server that has a missing node's name, and another address."""
+    """Return the server that is named after ``node`` but has a different IP address, or None."""
     named = (server for server in backend.servers if server.name == node.name and is_address(server.host))
     elsewhere = (server for server in named if server.host != node.host)
     return next(elsewhere, None) if is_address(node.host) else None
@@ -72,7 +78,7 @@ def _misaddressed(backend: HaproxyBackend, node: DatabaseNode) -> Server | None:
 def _other_cluster_of(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> NeighbourCluster | None:
-    """Return the cluster to which a server leads instead of this one."""
+    """Return the other cluster that a server belongs to, or None if it is not known to belong to another cluster."""
     if server not in haproxy.cluster.strangers(backend.section):
         return None
     for neighbour in deployment.neighbours:
@@ -84,7 +90,11 @@ def _other_cluster_of(
 def _is_disputed(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> bool:
-    """If the cluster has another backend for writes, this server may be the only right one of another cluster's."""
+    """Return whether it is unclear which cluster a backend is meant for, because ``server`` belongs to another one.
+
+    If this cluster has a second write backend, this backend may be the other cluster's, and ``server`` its only
+    correct entry.
+    """
     return len(haproxy.write_backends) > 1 and bool(_other_cluster_of(backend, server, haproxy, deployment))
 
 
@@ -103,7 +113,7 @@ def _is_disputed(
 )
 @for_each_haproxy
 def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The backend for writes must list every node that can lead."""
+    """Report each node that can become the primary but is missing from a write backend."""
     for backend in haproxy.write_backends:
         if haproxy.is_for_one_node(backend):
             continue
@@ -125,8 +135,12 @@ def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
 def _server_like(
     model: DatabaseNode, server: Server, node: DatabaseNode, deployment: Deployment
 ) -> Edit | None:
-    """Return the edit that copies a server line for a node. The next review corrects its ports if they differ."""
-    if server.database_host != server.host:  # no file says where the node's pooler is
+    """Return the edit that adds a server line for ``node`` by copying the line of the node ``model``.
+
+    The ports are copied unchanged. If they are wrong for ``node``, the next review corrects them.
+    """
+    # The line goes through a pooler, and the pooler of ``node`` is unknown.
+    if server.database_host != server.host:
         return None
     host = deployment.addresses.full_name(node.host)
     is_short_name = not re.search("[.:]", host)
@@ -138,7 +152,10 @@ def _server_like(
 @HBA_REPLICATION
 @for_each_haproxy
 def check_unknown_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """If a backend lists every known node, its other servers are probably standbys whose files were not given."""
+    """Report a backend server that matches no known node, if pg_hba would refuse replication from its host.
+
+    If a backend lists every known node, its other servers are probably standbys whose files were not given.
+    """
     for backend in haproxy.write_backends:
         if _missing_nodes(backend, haproxy, deployment):
             continue
@@ -168,7 +185,7 @@ def check_unknown_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
 )
 @for_each_haproxy
 def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A server that is named after a node must have that node's address."""
+    """Report a server that is named after a node but does not have that node's address."""
     for backend in haproxy.write_backends:
         for node in _missing_nodes(backend, haproxy, deployment):
             server = _misaddressed(backend, node)
@@ -201,7 +218,12 @@ def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
 )
 @for_each_haproxy
 def check_one_cluster(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A backend may list a whole second cluster as backup servers, or several groups of Citus."""
+    """Report a server in a write backend that belongs to another cluster.
+
+    A backend may list a whole second cluster as backup servers, or several Citus groups, on purpose. Unless the
+    backend also lacks one of this cluster's nodes, backup servers are only a warning, and Citus groups are not
+    reported.
+    """
     for backend in haproxy.write_backends:
         if not _listed_nodes(backend, haproxy, deployment):
             continue
@@ -235,7 +257,10 @@ def check_one_cluster(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
 )
 @for_each_haproxy
 def check_writes_are_taken(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Another HAProxy, or a file that the review lacks, may have that backend."""
+    """Report a cluster that has HAProxy backends but none for writes.
+
+    Nothing is reported if another HAProxy has a write backend, or if a missing file may have one.
+    """
     if haproxy.write_backends or any(other.write_backends for other in deployment.haproxy):
         return
     if deployment.nodes and haproxy.backends and haproxy.has_all_files:
@@ -261,7 +286,10 @@ def check_writes_are_taken(haproxy: HaproxyConfig, deployment: Deployment) -> It
 )
 @for_each_haproxy
 def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A server must have the port of PostgreSQL or of a pooler. If none has, the files may lack a pooler."""
+    """Report a server whose port belongs neither to its node's PostgreSQL nor to a pooler.
+
+    If no server in the backend uses the node's port, the finding is uncertain: a pooler's file may be missing.
+    """
     poolers = haproxy.cluster.pooler_ports
     for backend, server, node in candidates(haproxy, deployment):
         if not node.port or server.port in (None, node.port, *poolers) or (server.is_pooler and not poolers):
@@ -276,7 +304,7 @@ def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
 def _missed_pooler(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> PgbouncerConfig | None:
-    """Return the PgBouncer on a server's host, if the server is meant for a pooler and nothing there has its port."""
+    """Return the PgBouncer on a server's host if the server is meant for a pooler but uses the wrong port, or None."""
     node_ports = {node.port for node in deployment.nodes}
     if not server.port or not server.is_pooler or any(other.port in node_ports for other in backend.servers):
         return None
@@ -321,7 +349,10 @@ def _file_of(pooler: PgbouncerConfig) -> str:
 )
 @for_each_haproxy
 def check_pooler_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Only a directory of hosts or a Compose project proves which PgBouncer a host has."""
+    """Report a server whose port differs from that of the PgBouncer on its host.
+
+    The finding is certain only if files grouped by host, or a Compose project, prove which PgBouncer the host runs.
+    """
     for backend in haproxy.backends:
         strangers = haproxy.cluster.strangers(backend.section)
         for server in backend.servers:
@@ -350,7 +381,10 @@ def check_pooler_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterat
 )
 @for_each_haproxy
 def check_disabled(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A node that can lead must be in use, unless an agent decides that."""
+    """Report a server that is disabled or has weight 0 although its node can become the primary.
+
+    With ``agent-check`` the finding is uncertain, because the agent may enable the server.
+    """
     for _, server, node in candidates(haproxy, deployment):
         option = "weight" if server.option("weight") == "0" else "disabled"
         if option in server.options:
@@ -374,7 +408,7 @@ def check_disabled(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
 )
 @for_each_haproxy
 def check_protocol(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Nothing may precede PostgreSQL's start-up packet."""
+    """Report ``send-proxy`` on a direct connection to PostgreSQL, which accepts nothing before the start-up packet."""
     for _, server, node in candidates(haproxy, deployment):
         for option, (_, at) in server.options.items():
             if option.startswith("send-proxy") and server.port == node.port:

@@ -25,7 +25,10 @@ def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
 def servers_by_node(
     backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deployment
 ) -> dict[DatabaseNode, list[Server]]:
-    """Return the servers that fit each node best. Its host may have others, for a cluster on other ports."""
+    """Return the backend's servers that best match each node.
+
+    A node's host may appear in further server lines, for another cluster on other ports.
+    """
     on_host: dict[DatabaseNode, list[Server]] = {}
     for server in backend.servers:
         node = node_of(server, deployment)
@@ -50,7 +53,7 @@ def candidates(
 
 
 def is_main(backend: HaproxyBackend, haproxy: HaproxyConfig) -> bool:
-    """Return whether clients certainly rely on a backend to find the primary. Another may be for one node only."""
+    """Return whether clients certainly rely on a backend to find the primary, as opposed to reaching a single node."""
     if not backend.selects_primary and not haproxy.has_all_files:
         return backend.section.is_named_for_writes
     rivals = haproxy.write_backends if backend.selects_primary else haproxy.backends

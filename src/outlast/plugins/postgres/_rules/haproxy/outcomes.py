@@ -1,4 +1,4 @@
-"""Applies a check to every HAProxy, for each outcome of the ``.if`` conditions that its files do not decide."""
+"""Applies a check to every HAProxy, once for each possible outcome of ``.if`` conditions that cannot be evaluated."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ HaproxyCheck = Callable[[HaproxyConfig, Deployment], Iterable[Problem]]
 
 
 def in_each_outcome(check: HaproxyCheck) -> Callable[[Deployment], Iterator[Problem]]:
-    """Apply a check to every configuration. A problem is certain only if all outcomes have it."""
+    """Wrap a check so that it runs on every HAProxy and ``.if`` outcome.
+
+    A problem is certain only if all outcomes have it.
+    """
 
     @wraps(check)
     def find(deployment: Deployment) -> Iterator[Problem]:

@@ -44,7 +44,7 @@ def _must_select_primary(backend: HaproxyBackend, haproxy: HaproxyConfig, deploy
 )
 @for_each_haproxy
 def check_role_is_checked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A backend with several servers must tell the primary from the standbys."""
+    """Report a write backend with several servers whose health check cannot distinguish the primary from a standby."""
     for backend in haproxy.write_backends:
         section = backend.section
         if section.path is not None or len(backend.servers) < 2 or _has_custom_check(backend):
@@ -85,7 +85,7 @@ def _has_custom_check(backend: HaproxyBackend) -> bool:
 )
 @for_each_haproxy
 def check_request_is_sent(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A backend with rules of its own needs a request of its own."""
+    """Report a backend that loses the ``option httpchk`` request in ``defaults`` by having its own http-check rules."""
     for backend in haproxy.backends:
         section = backend.section
         if section.loses_request and any("check" in server.options for server in backend.servers):
@@ -121,7 +121,7 @@ def _wrong_request(backend: HaproxyBackend) -> Line | None:
 )
 @for_each_haproxy
 def check_endpoint(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The backend for writes must ask for the primary."""
+    """Report a write backend whose health check asks Patroni for a role other than the primary."""
     right = "/standby-leader" if haproxy.is_standby_cluster else "/primary"
     for backend in haproxy.write_backends:
         if (request := _wrong_request(backend)) is None:
@@ -133,7 +133,7 @@ def check_endpoint(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
             and request.is_certain
             and all(line.words[2:] == ["status", "200"] for line in _expects(backend))
         )
-        # Other sections may need the path in defaults.
+        # Fix only the backend's own line, because other sections may need the path in ``defaults``.
         fix = replace_text(request.at, path, right) if request in section.lines else None
         words = {"backend": backend.name, "path": shown(path), "right": right}
         yield Problem(setting_at(request.at), words, fix, is_certain)
@@ -158,7 +158,7 @@ def check_endpoint(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
 )
 @for_each_haproxy
 def check_names(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Beside a backend that selects the primary, another one's name may still promise it."""
+    """Report an additional backend whose name suggests writes but whose health check does not ask for the primary."""
     for backend in haproxy.backends:
         is_misnamed = backend not in haproxy.write_backends and backend.section.is_named_for_writes
         if is_misnamed and (request := _wrong_request(backend)):
@@ -168,19 +168,23 @@ def check_names(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
 
 
 def _expects(backend: HaproxyBackend) -> list[Line]:
-    """Return the conditions on the answer about a server's role. All of them must hold."""
+    """Return the ``http-check expect`` lines that apply to the role check's response. All of them must hold."""
     return [line for line in backend.section.role_step.expects if line.words[0] == "http-check"]
 
 
 def _accepted_statuses(expect: Line) -> set[int] | None:
-    """Return which of Patroni's two statuses pass a condition, or None if it does not depend on the status alone."""
+    """Return which of Patroni's statuses (200 and 503) pass an ``expect`` line.
+
+    The result is None if that cannot be determined from the status alone.
+    """
     statuses, spans, pattern = {_PRIMARY, _STANDBY}, expect.word_after("status"), expect.word_after("rstatus")
     if not expect.is_certain or "error-status" in expect.words:
         return None
     if re.fullmatch("[0-9,-]{1,99}", spans):
         bounds = [(int(low), int(high or low)) for low, high in re.findall(r"(\d+)(?:-(\d+))?", spans)]
         matched = {status for status in statuses if any(low <= status <= high for low, high in bounds)}
-    elif re.fullmatch(r"[^\s:{]{1,30}", pattern):  # what Python reads as HAProxy does, and quickly
+    elif re.fullmatch(r"[^\s:{]{1,30}", pattern):
+        # Only short patterns that mean the same in Python as in HAProxy.
         try:
             matched = {status for status in statuses if re.search(pattern, str(status))}
         except re.error:
@@ -215,7 +219,7 @@ def _asking_for_primary(haproxy: HaproxyConfig) -> list[HaproxyBackend]:
 )
 @for_each_haproxy
 def check_status(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The check must pass with the primary's 200, and fail with a standby's 503."""
+    """Report a health check that rejects the primary's status 200, or accepts a standby's status 503."""
     for backend in _asking_for_primary(haproxy):
         expects = [(line, _accepted_statuses(line)) for line in _expects(backend)]
         admits_standby = all(accepted and _STANDBY in accepted for _, accepted in expects)
@@ -243,7 +247,7 @@ def check_status(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Pro
 )
 @for_each_haproxy
 def check_expected_text(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A check that ignores the status must find the role in the text."""
+    """Report a health check that ignores the status and matches text that does not name a role."""
     for backend in _asking_for_primary(haproxy):
         expects = _expects(backend)
         texts = [line.word_after("string") or line.word_after("rstring") for line in expects]

@@ -41,7 +41,10 @@ def _is_monitored(server: Server) -> bool:
 )
 @for_each_haproxy
 def check_unchecked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A backend's health check applies only to the servers that ask for it."""
+    """Report a server in a write backend without ``check``.
+
+    A backend's health check does not apply to such a server.
+    """
     for backend in haproxy.write_backends:
         for server in backend.servers:
             if not _is_monitored(server) and "disabled" not in server.options:
@@ -68,7 +71,7 @@ def check_unchecked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
 )
 @for_each_haproxy
 def check_sessions(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """HAProxy must close the connections to a former primary."""
+    """Report a write backend that does not close its connections to a server that is marked down."""
     for backend in haproxy.write_backends:
         section = backend.section
         if any(
@@ -103,7 +106,7 @@ def check_sessions(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
 )
 @for_each_haproxy
 def check_timing(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The checks must soon mark the old primary as down, and the new one as up."""
+    """Report health checks that are slow to mark the old primary as down or the new primary as up."""
     for backend in haproxy.write_backends:
         for server in backend.servers:
             timing = CheckTiming.of(server)
@@ -133,7 +136,7 @@ def check_timing(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Pro
 )
 @for_each_haproxy
 def check_short_intervals(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The interval also limits how long a check may take to connect."""
+    """Report a very short check interval. The interval also limits how long a check may take to connect."""
     checked = (
         server for backend in haproxy.backends for server in backend.servers if "check" in server.options
     )
@@ -174,7 +177,11 @@ def _asked_over_http(
 )
 @for_each_haproxy
 def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The check must reach Patroni. If all checks go to another port, a program that is not in the files may answer."""
+    """Report a health check that does not go to the port of Patroni's REST API.
+
+    If all of a backend's checks go to another port, the finding is usually uncertain: a program that is not in the
+    files may answer there.
+    """
     for backend, server, node in _asked_over_http(haproxy, deployment):
         section, connect = backend.section, backend.section.role_step.connect
         port, stated = section.check_port(server), connect.word_after("port") if connect else ""
@@ -182,7 +189,9 @@ def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
             continue
         if node.api_port in map(section.check_port, backend.servers) or port is None:
             is_certain = server.is_certain
-        else:  # with both ports unlike the node's, the backend may be another cluster's
+        else:
+            # If both the check port and the server port differ from the node's, the backend may belong to another
+            # cluster.
             is_certain = port == PATRONI_PORT and (server.port == node.port or server.is_pooler)
         fix = None if stated else set_option(server.at, "port", str(node.api_port))
         yield Problem(setting_at(server.at), {"port": node.api_port}, fix, is_certain and server.is_certain)
@@ -208,7 +217,11 @@ def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
 )
 @for_each_haproxy
 def check_tls(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The check must use TLS exactly if Patroni does. A variable that the files lack may give Patroni a certificate."""
+    """Report a health check that uses TLS when Patroni does not, or the reverse.
+
+    The first case is uncertain, because an environment variable that is not in the files may give Patroni a
+    certificate.
+    """
     for backend, server, node in _asked_over_http(haproxy, deployment):
         section = backend.section
         if (
@@ -227,7 +240,10 @@ def _has_twin(section: Section, server: Server) -> bool:
 
 
 def _checks_with_tls(section: Section, server: Server) -> bool:
-    """A connect rule takes the server's options only if it says ``default``."""
+    """Return whether a server's health check uses TLS.
+
+    An ``http-check connect`` rule inherits the server's options only if it has the keyword ``default``.
+    """
     connect = section.role_step.connect
     if connect and ("ssl" in connect.words or "default" not in connect.words):
         return "ssl" in connect.words
@@ -250,7 +266,7 @@ def _checks_with_tls(section: Section, server: Server) -> bool:
 )
 @for_each_haproxy
 def check_check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A server's check must go to its own node."""
+    """Report a server whose ``addr`` option sends its health check to a different node."""
     hosts = {node.host for node in deployment.nodes} - {""}
     for _, server, node in _asked_over_http(haproxy, deployment):
         if deployment.addresses.machine(server.option("addr")) in hosts - {node.host}:

@@ -1,4 +1,4 @@
-"""Mistakes that keep HAProxy from starting. They count in any section, because one process serves them all."""
+"""Rules for mistakes that keep HAProxy from starting. They apply to every section, as one process serves them all."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ KEYWORDS: Final = (
     *("timeout", "connect", "client", "bind", "mode", "maxconn", "check", "port", "inter", "fastinter"),
     *("downinter", "rise", "fall", "on-marked-down", "shutdown-sessions"),
 )
-"""The words whose misspellings are reported. HAProxy has no other keyword that resembles one."""
+"""The keywords whose misspellings are reported. No other HAProxy keyword resembles any of them."""
 
 
 @SYNTAX
 @in_each_outcome
 def check_syntax(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """HAProxy must be able to parse each line. Only a file's first mistake is reported."""
+    """Report the first line in each file that HAProxy cannot parse."""
     for line in {line.at.file: line for line in reversed(haproxy.reading.rejected)}.values():
         yield Problem(
             setting_at(line.at), {"reason": f"{line.reason}; {line.hint}"}, is_certain=line.is_certain
@@ -60,7 +60,7 @@ def check_syntax(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Pro
     ),
 )
 def check_last_line(deployment: Deployment) -> Iterator[Problem]:
-    """Each file must end with a newline, even after a comment."""
+    """Report a file that does not end with a newline, which HAProxy requires even after a comment."""
     for haproxy in deployment.haproxy:
         for source in haproxy.sources:
             if source.text and not source.text.endswith("\n"):
@@ -85,7 +85,7 @@ def check_last_line(deployment: Deployment) -> Iterator[Problem]:
 )
 @for_each_haproxy
 def check_keywords(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """HAProxy refuses a keyword that it does not know."""
+    """Report misspelt keywords, with which HAProxy refuses to start."""
     for section in haproxy.reading.sections:
         if section.kind in ("defaults", *PROXY_KINDS):
             for line in section.lines:
@@ -118,9 +118,9 @@ def _keywords_of(line: Line) -> list[str]:
 )
 @for_each_haproxy
 def check_backend_names(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """A backend's name must exist, unless HAProxy computes it."""
+    """Report a ``default_backend`` or ``use_backend`` that names no existing backend. Computed names are skipped."""
     names = {section.name for section in haproxy.reading.sections if section.kind in ("backend", "listen")}
-    # Loose files that look like two proxies may be the parts of one.
+    # Unless the files are grouped by host, what looks like two proxies may be two parts of one configuration.
     may_be_a_part = not deployment.stack.is_by_host and len(deployment.configured("haproxy")) > 1
     for frontend in haproxy.frontends:
         for line in routes_of(frontend):
@@ -145,7 +145,7 @@ def check_backend_names(haproxy: HaproxyConfig, deployment: Deployment) -> Itera
 )
 @for_each_haproxy
 def check_server_names(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """The servers of a backend need distinct names."""
+    """Report a server that has the same name as an earlier server in its backend."""
     for section in haproxy.sections:
         first_by_name = {server.name: server for server in reversed(section.servers)}
         for server in section.servers:

@@ -1,4 +1,4 @@
-"""The rule for an HTTP check that goes to the port of the clients. It needs no node's file."""
+"""The rule for an HTTP health check that goes to the database port. It works without the nodes' own files."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ _DATABASE_PORTS: Final = (5432, 6432)
 )
 @for_each_haproxy
 def check_http_to_database(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """An HTTP check needs a port of its own. Where the node's file is known, haproxy-check-port reports this."""
+    """Report an HTTP health check that goes to the same port as the client traffic.
+
+    If the node's Patroni port is known, the rule haproxy-check-port reports the mistake instead.
+    """
     sections = [backend.section for backend in haproxy.write_backends]
     if not haproxy.backends:
         sections = [section for section in haproxy.sections if section.may_lead_to_patroni]
@@ -43,7 +46,8 @@ def check_http_to_database(haproxy: HaproxyConfig, deployment: Deployment) -> It
             if not _is_asked_on_own_port(section, server) or (node and node.api_port):
                 continue
             is_database = server.port in _DATABASE_PORTS and "addr" not in server.options
-            # Beside a backend that asks Patroni, one on another port may be for the REST API itself.
+            # If another backend asks Patroni, a backend on a non-database port may be a proxy for the REST API
+            # itself.
             if is_database or not any(
                 other.asks_patroni for other in haproxy.sections if other is not section
             ):
