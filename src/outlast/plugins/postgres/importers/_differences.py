@@ -1,4 +1,4 @@
-"""Turns a finished draft's notes, warnings and unknown facts into the differences of its cluster file."""
+"""Builds the ``differences`` list of an imported cluster file from the draft's notes, warnings and unknown facts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportedFact
 
 _ALIKE_MAX: Final = 30
-"""Differences in one file that have the same reason. A chart's values have hundreds."""
+"""The most differences with the same file and reason that are listed. A Helm chart's values can have hundreds."""
 _DECISIVE_FACTS: Final = {
     Fact.MANAGER: "the cluster manager is",
     Fact.SYNC: "the synchronous mode is",
@@ -23,7 +23,10 @@ _DECISIVE_FACTS: Final = {
 
 
 def differences_of(draft: Draft, facts: Sequence[ImportedFact], anywhere: At) -> tuple[LabDifference, ...]:
-    """Return the differences, the decisive ones first. A harmless one that several files repeat comes once."""
+    """Return how the lab differs from the user's files. Differences that can affect a failover come first.
+
+    Harmless differences are deduplicated across files.
+    """
     unique: dict[object, LabDifference] = {}
     for difference in (
         *draft.differences,
@@ -59,7 +62,10 @@ def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDiffere
 
 
 def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
-    """Yield the warnings, and the notes on other lines. Values are not quoted, because any may hold a secret."""
+    """Yield a difference for each warning that is not harmless, and for each other line that was changed or omitted.
+
+    Values are not quoted, because any of them may hold a secret.
+    """
     warnings = [
         (warning.at or anywhere, warning.text, True, warning.replaces)
         for warning in draft.warnings

@@ -1,4 +1,4 @@
-"""Compares where the user's HAProxy sends writes with the lab's, which lists and checks every node.
+"""Compares the write routing of the user's HAProxy with that of the lab's HAProxy, which checks every node.
 
 Source: HAProxy configuration manual, "Proxies" and "server and default-server options".
 """
@@ -41,7 +41,7 @@ def is_harmless_line(line: Line) -> bool:
 
 
 def is_harmless_option(option: str, value: str) -> bool:
-    """Return whether a server option leaves the server's state and connections alone."""
+    """Return whether a server option has no effect on the server's state and connections."""
     return _HARMLESS_OPTION.fullmatch(f"{option} {value}") is not None
 
 
@@ -59,7 +59,7 @@ def compare_servers(
         draft: The cluster so far.
         backend: The backend for writes.
         listed: Each of its servers, with the node that it was matched to.
-        known: The names and addresses of each node that another file describes.
+        known: The names and addresses of each node that another file describes, by node name.
     """
     reached = [node for _, node in listed]
     if missing := [
@@ -102,7 +102,7 @@ def _is_host_of(host: str, node: DraftNode, known: set[str] | None) -> bool:
 
 
 def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
-    """Record what keeps clients from reaching a write backend as they reach the lab's."""
+    """Record how access to the user's write backend differs from access to the lab's, such as a local-only bind."""
     lab = "the lab's HAProxy accepts all clients, on a host of its own"
     binds = [line for frontend in frontends for line in frontend.lines if line.words[0] == "bind"]
     if not binds:

@@ -1,4 +1,4 @@
-"""The settings that several readers may drop or change without affecting a failover. All others are decisive."""
+"""The settings that importers may drop or change without affecting a failover. All others count as significant."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _MONITORING: Final = (
     r"pg_qualstats|pg_wait_sampling|pg_buffercache|pg_store_plans|pgaudit|powa|bg_mon"
 )
 LIBRARIES: Final = re.compile(_MONITORING)
-"""Preloaded libraries that only observe."""
+"""Matches the preloaded libraries that only monitor the server."""
 
 PARAMETERS: Final = re.compile(
     # Logs and statistics
@@ -28,23 +28,27 @@ PARAMETERS: Final = re.compile(
     r"|\w+_(buffers|mem|cost|io_concurrency)|effective_cache_size|huge_page\w+|max_parallel_\w+|jit\w*"
     r"|default_statistics_target|default_toast_compression|wal_compression|dynamic_shared_memory_type"
 )
-"""PostgreSQL's parameters, in lower case."""
+"""Matches the PostgreSQL parameters, in lower case, that do not affect a failover."""
 
 OF_THE_MACHINE: Final = re.compile(
     r"(log_)?timezone|default_text_search_config|(default_toast|wal)_compression|dynamic_shared_memory_type|huge_page\w+"
 )
-"""Those of which this machine may reject a value that the user's accepts. Any other rejection may stop hers too."""
+"""Matches the parameters whose valid values depend on the machine.
+
+This machine may reject a value that the user's machine accepts. A rejected value of any other parameter may keep the
+user's server from starting too.
+"""
 
 LOGGING: Final = re.compile(
     r"log([_-]\w+|file|dir|ging_collector)|syslog\w*|verbose|debug_level|print_timestamp|stats_period"
 )
-"""The settings of a proxy or a manager that concern its log."""
+"""Matches the logging settings of a proxy or a manager."""
 
 KUBERNETES_HARMLESS: Final = (
     r"(.*\.)?(metadata|teamId|description|(pod|common)?([lL]abels|[aA]nnotations)|monitoring|metrics|size"
     r"|(image)?[pP]ull(Policy|Secrets))(\..*)?"
 )
-"""Dotted keys of manifests and Helm values."""
+"""Matches the dotted keys of Kubernetes manifests and Helm values that do not affect a failover."""
 
 
 def is_harmless_key(key: Path) -> bool:
@@ -55,9 +59,10 @@ def is_harmless_key(key: Path) -> bool:
 
 
 def is_password(name: str) -> bool:
-    """Return whether a setting holds a password or names a file of them. The lab generates its own.
+    """Return whether a setting holds a password or names a file of them. The lab generates its own passwords.
 
-    This excuses a difference, so it is narrower than ``is_secret``. The lack of an access key may matter.
+    A match marks the omitted setting as harmless, so this test is narrower than ``is_secret``. For example, an
+    omitted access key may change how the cluster behaves.
     """
     return (
         re.search(r"(pass(word|wd|file)?|authkey|token)(_file|_superuser|_admin|_standby|\d+)?$", name, re.I)
@@ -75,8 +80,9 @@ _OPAQUE: Final = re.compile(r"://|(?=[A-Za-z+=]*\d)(?=\d*[A-Za-z])[A-Za-z0-9+=]{
 
 
 def may_hold_secret(name: str, value: object) -> bool:
-    """Return whether a custom parameter or tag is better left out. Any URL or random string may be a credential."""
-    is_small = re.fullmatch(r"\d{,6} ?[a-zB]{,3}|(?i:true|false)", str(value))  # such as token_ttl = 30min
+    """Return whether a custom parameter or tag may hold a secret. Any URL or random string may be a credential."""
+    # A short value, as in token_ttl = 30min, is not a secret.
+    is_small = re.fullmatch(r"\d{,6} ?[a-zB]{,3}|(?i:true|false)", str(value))
     return (is_secret(name) and not is_small) or bool(
         secrets_in(value, name) or _OPAQUE.search(str(value)[:4096])
     )

@@ -1,6 +1,6 @@
 """pg_hba.conf, and whether the user's rules admit the cluster's own connections.
 
-A lab appends rules that admit its entire network. That is harmless only if her rules would have done so too.
+A lab appends rules that admit its entire network. That is harmless only if the user's rules would have done so too.
 Source: PostgreSQL manual, "The pg_hba.conf File".
 """
 
@@ -41,7 +41,7 @@ class HbaImporter:
     rank = 85
 
     def fits(self, source: Source) -> bool:
-        """It has that name, or starts with a rule and is not a pooler's file."""
+        """Return whether the file is named pg_hba.conf or starts with a rule. A pooler's files are excluded."""
         if re.search("pool|bouncer", source.name):
             return False
         words = next((line.split() for _, line in hba_lines(source.text)), [])
@@ -49,7 +49,7 @@ class HbaImporter:
         return source.name == "pg_hba.conf" or is_rule
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the rules, as those of the node whose own file is closest."""
+        """Import the rules, and assign them to the node whose own file is nearest in the directory tree."""
         lines = [(At(source.file, number, "pg_hba"), line) for number, line in hba_lines(source.text)]
         users = (login.user for login in draft.logins if login.database == REPLICATION)
         take_hba(draft, lines, next(users, None) or REPLICATOR)
@@ -66,9 +66,14 @@ def _owner(draft: Draft, file: str) -> str | None:
 
 
 def compare_hba(draft: Draft, at: At) -> None:
-    """Record the connections that the lab admits and the user's rules do not. at: the place if there are no rules."""
+    """Record the connections that the lab admits but the user's pg_hba rules do not.
+
+    Args:
+        at: The location to report if the files have no rules.
+    """
     if not draft.hba:
-        # An image, an operator or a playbook writes rules for its own cluster. Their readers name no logins.
+        # An image, an operator or a playbook generates suitable rules itself. The importers for those record no
+        # logins.
         is_settled = not draft.logins or draft.is_set("postgresql", "pg_hba")
         lab = _ADDED if is_settled else f"{_ADDED}; import your pg_hba.conf too"
         draft.differ(at, "the files do not hold the servers' pg_hba rules", lab, harmless=is_settled)
@@ -79,7 +84,7 @@ def compare_hba(draft: Draft, at: At) -> None:
     first = draft.hba[0]
     for stated in draft.hba:
         rules = list(_parsed(draft, stated))
-        # If only one server's rules are known, they stand for those of all.
+        # If only one server's rules are known, they are assumed to apply to all servers.
         server = stated.node if len(draft.hba) > 1 else None
         for login in logins:
             if None in (server, login.node) or server == login.node:
@@ -102,7 +107,7 @@ def compare_hba(draft: Draft, at: At) -> None:
 
 
 def _parsed(draft: Draft, stated: HbaRules) -> Iterator[tuple[At, HbaRule]]:
-    """Yield the rules that can match. One that does not parse is a difference of its own."""
+    """Yield the rules that can match a connection. Unparsable rules are skipped, as they are reported elsewhere."""
     for at, line in stated.lines:
         with contextlib.suppress(ValueError):
             rule = parse_rule(line)
@@ -139,9 +144,8 @@ def _check_login(draft: Draft, at: At, rules: _Rules, login: NeededLogin, server
 
 
 def _applies(rule: HbaRule, login: NeededLogin) -> bool:
-    users = (
-        [login.user] if login.user else [*rule.users, ""]
-    )  # without a user, any that the rule names will do
+    # If the user is unknown, accept any user that the rule names.
+    users = [login.user] if login.user else [*rule.users, ""]
     has_login = any(rule.covers_login(login.database, user) for user in users)
     return has_login and (rule.kind == "local") == (login.origin == "socket")
 
@@ -192,7 +196,7 @@ def _client_rules(draft: Draft, rules: _Rules) -> list[HbaRule]:
 
 
 def _excuse_checked(draft: Draft, rules: _Rules) -> None:
-    """Mark the dropped rules that cannot affect a client as harmless. Their effect on the nodes was checked."""
+    """Mark the omitted rules that cannot affect a client as harmless. The nodes' own logins were checked already."""
     checked = {
         at
         for index, (at, rule) in enumerate(rules)

@@ -1,4 +1,4 @@
-"""The files beside a cluster's configuration: which of a directory are read, and what becomes of the others."""
+"""Decides which files in a directory are imported, and records the remaining files as differences."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _NOT_CONFIGURATION: Final = re.compile(
     r"(readme|license|licence|notice|changelog).*|.*~"
     r"|.*\.(md|rst|txt|html|xml|pdf|png|jpe?g|gif|svg|log|out|err|bak|old|orig|rej|patch|diff|sample|example|dpkg-\w+)"
 )
-"""Documents, reports and backup copies. A README may quote a configuration, and a backup has an old one."""
+"""Matches documents, reports and backup copies, which are skipped because they may hold quoted or outdated settings."""
 _OWN_FILE: Final = re.compile(r'^(system|timeline|workload)\s*:|"(verdict|facts)":', re.MULTILINE)
 _CREDENTIALS: Final = re.compile(
     r"userlist.*|pcp\.conf|pool_passwd|\.?pgpass|\.?pcppass|.*\.(pem|crt|key|csr)"
@@ -47,13 +47,18 @@ _PROGRAMS: Final[dict[str, tuple[str, str, ReplacedPart | None]]] = {
     r"\A#!": ("a script", "the lab does not run it", None),
 }
 _SKIPPED: Final = ("group_vars", "host_vars", "node_modules", "venv", "__pycache__")
-"""Directories that an inventory reads itself, or that hold an application's dependencies."""
+"""Directories that are not searched: the Ansible inventory importer reads them itself, or they hold dependencies."""
 _NAME_IT: Final = "name it as an argument to import it"
 
 
 @dataclass(frozen=True, slots=True)
 class FoundFiles:
-    """The files that some arguments stand for. unread: the others in their directories, each with a reason or ""."""
+    """The files found by expanding the command-line arguments.
+
+    Attributes:
+        read: The files to import.
+        unread: The other files in the given directories, each with the reason for skipping it, or "".
+    """
 
     read: list[str] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)
@@ -81,13 +86,12 @@ def is_document(path: Path) -> bool:
     if Path(path.stem).suffix in (".yml", ".yaml", ".conf", ".cfg", ".ini"):
         return path.with_suffix("").exists()
     kind = format_of(str(path))
-    return (
-        kind is None if path.suffix.lower() == ".txt" else kind != "patronictl"
-    )  # a log may quote other files
+    # A log may quote other files, so it is imported only if it is patronictl output.
+    return kind is None if path.suffix.lower() == ".txt" else kind != "patronictl"
 
 
 def find_files(arguments: Sequence[str]) -> FoundFiles:
-    """Return the files, with those of each directory in its place. Raises ConfigError."""
+    """Return the files to import, with each directory expanded to the files in it. Raises ConfigError."""
     found = FoundFiles()
     for argument in arguments:
         if not os.path.isdir(argument):  # noqa: PTH112 - pathlib raises for a path that is too long
@@ -107,7 +111,7 @@ def find_files(arguments: Sequence[str]) -> FoundFiles:
 
 
 def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
-    """Return the files to read, and add the others to unread."""
+    """Return the files to import from a directory, and add the other files to ``unread``."""
     read: list[Path] = []
     on_top: set[str | None] = set()
     projects: list[Path] = []
@@ -146,7 +150,7 @@ def _is_outlasts(file: str) -> bool:
 
 
 def _files_below(root: Path) -> Iterator[Path]:
-    """Yield the files and links below a directory, the closest first and a Compose file before all."""
+    """Yield the files and links below a directory, breadth first. In each directory, a Compose file comes first."""
     directories, count = [root], 0
     for directory in directories:
         try:
@@ -154,7 +158,7 @@ def _files_below(root: Path) -> Iterator[Path]:
                 directory.iterdir(), key=lambda path: (not _COMPOSE_FILE.fullmatch(path.name), path)
             )
         except OSError as error:
-            if directory != root:  # such as a container's data directory
+            if directory != root:  # an unreadable subdirectory, such as a container's data directory
                 yield directory
                 continue
             raise ConfigError(f"cannot read the directory: {error.strerror}", file=str(directory)) from error
@@ -175,7 +179,7 @@ def _files_below(root: Path) -> Iterator[Path]:
 
 
 def note_unread(draft: Draft, file: str, reason: str = "") -> None:
-    """Record a file that no importer reads as a difference, unless another file includes it."""
+    """Record a difference for a file that no importer reads, unless another file includes it."""
     at, text = At(file, None, ""), ""
     used = {*draft.included, *map(os.path.realpath, {note.at.file for note in draft.notes})}
     if os.path.realpath(file) in used:

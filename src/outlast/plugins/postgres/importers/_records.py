@@ -1,4 +1,4 @@
-"""What readers record for the checks that compare files with each other."""
+"""The records that importers keep for the checks that compare files with each other."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LoginOrigin = Literal["peer", "own address", "loopback", "socket"]
 
 @dataclass(frozen=True, slots=True)
 class FileCopy:
-    """What one node's copy of a file states, by key."""
+    """The settings in one node's copy of a configuration file, by key."""
 
     at: At
     values: dict[Path, tuple[JsonValue, At]] = field(default_factory=dict, repr=False)
@@ -24,7 +24,7 @@ class FileCopy:
 
 @dataclass(frozen=True, slots=True)
 class HbaRules:
-    """All pg_hba rules of a server, in order. node: its name, or None if any node may have these rules."""
+    """All pg_hba rules of a server, in order. ``node`` is the server's name, or None if it is unknown."""
 
     at: At
     lines: Sequence[tuple[At, str]]

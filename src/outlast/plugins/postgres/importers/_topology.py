@@ -19,7 +19,7 @@ WILDCARDS: Final = ("", "*", "0.0.0.0", "::")
 
 
 def machine_of(host: str) -> str:
-    """Return one spelling for the names of a machine: its address, its name without the domain, or ``localhost``."""
+    """Normalise a host for comparison: return its IP address, its name without the domain, or ``localhost``."""
     if host in LOOPBACK or host.startswith("127."):
         return "localhost"
     return host if is_address(host) or ":" in host else host.partition(".")[0].lower()
@@ -40,7 +40,7 @@ def nodes_on(draft: Draft, host: str) -> list[DraftNode]:
 
 
 def may_reach(host: str, listening: Sequence[str]) -> bool:
-    """Return whether a server that listens on these addresses may be reachable as host. No name is resolved."""
+    """Return whether a server that listens on these addresses may be reachable at ``host``. No name is resolved."""
     wanted = machine_of(host)
     return any(
         own in WILDCARDS
@@ -51,7 +51,11 @@ def may_reach(host: str, listening: Sequence[str]) -> bool:
 
 
 def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
-    """Record how the finished cluster differs from the files. at: the place for what no file mentions."""
+    """Record how the finished cluster differs from the files.
+
+    Args:
+        at: The location to report for a difference that has no line in any file.
+    """
     compare_placement(draft)
     if spec.traits.dcs and not draft.dcs:
         lab = f"the lab runs {plural(len(spec.dcs), 'etcd member')}; set their number with --set dcs=N"
@@ -74,10 +78,13 @@ def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
 
 
 def _compare_rewind(draft: Draft, spec: ClusterSpec, at: At) -> None:
-    """pg_rewind needs wal_log_hints or data checksums, and the lab has both unless a file says otherwise."""
+    """Record a difference if the lab enables ``wal_log_hints`` or data checksums but the user's files do not.
+
+    pg_rewind needs one of the two, and the lab has both unless a file turns them off.
+    """
     if spec.checksums and (("checksums",) in draft.settings or draft.is_set("checksums")):
         return
-    is_managed = spec.system in ("patroni", "pg_auto_failover")  # they turn wal_log_hints on
+    is_managed = spec.system in ("patroni", "pg_auto_failover")  # both managers turn wal_log_hints on
     hints = switch(POSTGRESQL.of(spec).parameters.get("wal_log_hints", is_managed or None))
     if hints is None:
         draft.differ(at, "no file turns on wal_log_hints", "the lab turns it on, so that pg_rewind works")

@@ -12,7 +12,10 @@ from outlast.systems.registry import system
 
 
 def managers_major(draft: Draft) -> int | None:
-    """Return the installed PostgreSQL that has the manager's extension, or None if there is none or it needs none."""
+    """Return the major version of the installed PostgreSQL that has the manager's extension.
+
+    The result is None if no installation has it, or if the manager needs no extension.
+    """
     manager = system(draft.system)
     if isinstance(manager, PostgresSystem) and manager.needs_extension:
         with contextlib.suppress(UnavailableError):

@@ -1,4 +1,4 @@
-"""What the values of Bitnami's two PostgreSQL charts have in common."""
+"""Helpers shared by the importers for Bitnami's two PostgreSQL Helm charts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _DECISIVE_VARIABLE: Final = re.compile(
 
 
 def stated(walk: Walk, *keys: str) -> tuple[str, ...]:
-    """Return the path of the first dotted key that has a value, or else of the last. The keys are alternatives."""
+    """Return the path of the first of the alternative dotted ``keys`` that has a value, or else the last key's path."""
     paths = [tuple(key.split(".")) for key in keys]
     return next((path for path in paths if walk.get_unseen(*path) not in (None, "")), paths[-1])
 
@@ -29,7 +29,7 @@ def stated(walk: Walk, *keys: str) -> tuple[str, ...]:
 def take_identity(
     walk: Walk, *, tag: tuple[str, ...], database: tuple[str, ...], user: tuple[str, ...]
 ) -> None:
-    """Take the version, the database and its owner from these paths."""
+    """Import the version, the database and its owner from these paths."""
     if text := walk.text(*tag):
         take_tag(walk.draft, walk.at(*tag), text)
     else:
@@ -41,7 +41,10 @@ def take_identity(
 
 
 def take_replicas(walk: Walk, section: str, at: At, count: int, method: str = "", commit: str = "") -> None:
-    """Take the number of synchronous standbys. The variables in a section's ``extraEnvVars`` override the arguments."""
+    """Import the synchronous replication settings.
+
+    Variables in the section's ``extraEnvVars`` override the arguments.
+    """
     for name, entry in environment(walk, section, "extraEnvVars").items():
         path = (*entry, "value")
         if name.endswith("_NUM_SYNCHRONOUS_REPLICAS") and (number := whole_number(walk, *path)) is not None:
@@ -65,7 +68,10 @@ def take_replicas(walk: Walk, section: str, at: At, count: int, method: str = ""
 
 
 def take_configuration(walk: Walk, *keys: str) -> None:
-    """Take the blocks of postgresql.conf under dotted keys, weakest first. Older charts have mappings in camel case."""
+    """Import the postgresql.conf blocks under the dotted ``keys``, which are given in order of increasing precedence.
+
+    Older charts have a mapping with camel-case names instead of a block of text.
+    """
     sources = []
     for path in (tuple(key.split(".")) for key in keys):
         value, at = walk.get(*path), walk.at(*path)
@@ -81,7 +87,7 @@ def take_configuration(walk: Walk, *keys: str) -> None:
 
 
 def warn_of_unseen(walk: Walk, *keys: str) -> None:
-    """Warn of each dotted key that brings settings which are not read."""
+    """Warn about each of the dotted ``keys`` that is set, because it refers to settings that the import cannot read."""
     for path in (key.split(".") for key in keys):
         if walk.get(*path):
             walk.draft.warn(

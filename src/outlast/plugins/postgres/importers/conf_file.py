@@ -61,7 +61,8 @@ def _unescaped(text: str) -> str:
 def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: bool = False) -> list[Source]:
     """Return the files that an include names, or warn that they are missing.
 
-    An absolute path belongs to the user's server, not to this machine. So it is looked for beside the including file.
+    An absolute path belongs to the user's server, not to this machine. So each of its suffixes is tried relative to
+    the directory of the including file.
     """
     beside, parts = Path(at.file).parent, Path(target).parts
     tails = [parts[start:] for start in range(1, len(parts))] if target.startswith("/") else [parts]

@@ -1,4 +1,4 @@
-"""Refuses an import whose evidence is missing or contradictory, and names the option that settles it."""
+"""Rejects an import whose evidence is missing or contradictory, and names the option that resolves the problem."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standb
 
 
 def check_understood(draft: Draft, files: Sequence[str]) -> None:
-    """Raise ConfigError if the files gave no node, service, setting or fact."""
+    """Raise ConfigError if the import found no node, service, setting or fact in the files."""
     settings = set(draft.settings) - {("name",)}
     has_read = any(item.basis is Basis.READ for items in draft.evidence.values() for item in items)
     _, named_at = draft.settings.get(("name",), (None, None))
@@ -86,7 +86,10 @@ def check_cluster(draft: Draft) -> None:
 
 
 def check_settings(draft: Draft, timing: Collection[Path]) -> None:
-    """Raise ConfigError if equal sources disagree on one of the six facts. Warn if they disagree on another key."""
+    """Raise ConfigError if sources of equal precedence disagree on the synchronous mode, the version or a timeout.
+
+    A disagreement on any other key is a warning.
+    """
     for path, (other, at) in draft.disputed.items():
         if path not in draft.settings or str(switch(other)) == str(switch(draft.settings[path][0])):
             continue
@@ -104,7 +107,10 @@ def check_settings(draft: Draft, timing: Collection[Path]) -> None:
 
 
 def check_nodes(draft: Draft) -> None:
-    """Compare the nodes with each file that lists several, such as a proxy's, so that none counts twice silently."""
+    """Compare the nodes with each file that lists several of them, such as a proxy's file.
+
+    Warn if a server cannot be matched, because it may then be counted as two nodes.
+    """
     for file in sorted({file for node in draft.nodes for file in node.files}):
         listed = [node for node in draft.nodes if file in node.files and node.hosts]
         if len(listed) < 2:
@@ -128,7 +134,7 @@ def check_nodes(draft: Draft) -> None:
 
 
 def _drop_template(draft: Draft, node: DraftNode, file: str) -> None:
-    """Remove a node without a name or an address: its file is the configuration that all nodes share."""
+    """Remove a node that has no name or address, because its file is really a template that all nodes share."""
     draft.nodes.remove(node)
     draft.change(
         node.at, f"no node is specified, so these settings apply to the nodes in {file}", harmless=True

@@ -1,33 +1,38 @@
-"""``Draft``: the evidence that readers collect about one cluster.
+"""``Draft``: the evidence that importers collect about one cluster.
 
 Settings
-    ``take(at, key, value, precedence=…)`` records a value that a file states. A higher ``Precedence`` replaces a
-    lower one, in any order of reading. If equal sources disagree, the import fails for ``name``, ``sync``,
-    ``version`` and timing, and warns for other keys. So resolve "the last line wins" before you call it.
-    ``default(key, value, reason)`` records the real program's default, which holds unless a file states the key.
+    ``take(at, key, value, precedence=…)`` records a value that a file sets. A higher ``Precedence`` replaces a lower
+    one, whatever the order of reading. If sources of equal precedence disagree, the import fails for ``name``,
+    ``sync``, ``version`` and timing, and warns for other keys. So if a file's last line wins, call ``take`` only for
+    that line. ``default(key, value, reason)`` records the real program's default, which applies unless a file sets
+    the key.
 
 Facts
-    The report derives the six facts from the final cluster. ``take``, ``claim`` and ``node`` make a fact *read*, and
-    ``default`` makes it *assumed*. Call ``read``, ``assume`` or ``unknown`` only where that would be wrong or absent.
-    ``unknown`` yields to a value that a file states, so also ``warn`` if something unseen may override that value.
-    If it only points to another kind of file, that file's reader cancels it with ``supply(reason)``.
+    The report derives six facts from the final cluster: manager, nodes, roles, synchronous mode, timing and version.
+    ``take``, ``claim`` and ``node`` mark a fact as *read*, and ``default`` marks it as *assumed*. Call ``read``,
+    ``assume`` or ``unknown`` only where that mark would be wrong or missing. A value in a file takes priority over
+    ``unknown``, so also call ``warn`` if something that the import cannot read may override that value. If a fact is
+    unknown only because another kind of file is needed, that file's importer cancels ``unknown`` with
+    ``supply(reason)``.
 
 Manager
-    ``claim(system, strength, at)``: 8 or more for a manager's own configuration or container, 5 to 7 for a proxy that
-    implies it, less for a guess. The strongest claim wins. A tie or two claims of 8 or more fail the import, as does
-    ``unsupported_manager(name, at)``; ``--system`` settles them. Without a claim, the manager is reported as unknown.
+    ``claim(system, strength, at)`` records evidence for a manager. Use a strength of 8 or more for the manager's own
+    configuration or container, 5 to 7 for a proxy that implies the manager, and less for a guess. The strongest claim
+    wins. A tie, two claims of 8 or more, or ``unsupported_manager(name, at)`` fails the import unless the user passes
+    ``--system``. Without a claim, the manager is reported as unknown.
 
 Messages
     ``accept``, ``change`` and ``leave_out`` add notes, shown with ``-v``. ``warn`` is always shown: use it when the lab
     may behave differently in a failure. ``select(clusters)`` picks one of several clusters by ``--cluster``, or fails.
-    For any other conflict, raise ``at.error(…, hint=…)`` and name the option that settles it; see ``options``.
+    For any other conflict, raise ``at.error(…, hint=…)`` and name the option that resolves it; see ``options``.
 
 Differences
-    Every ``change``, ``leave_out`` and ``warn`` is a decisive difference, which keeps a run from passing. Pass
-    ``harmless=True`` only if the real program ignores the line too, or if it cannot change who is promoted, whether
-    commits survive, whether a node rejoins, or how clients find the primary. ``differ`` records a difference without
-    a line, such as a missing setting. Read a file that each node has inside ``copy_of``, to compare the copies.
-    Where the lab runs a part of its own in place of the user's, pass ``replaces``, so that it cannot fail a run.
+    By default, ``change``, ``leave_out`` and ``warn`` record a *decisive* difference between the lab and the user's
+    cluster, which keeps a run from passing. Pass ``harmless=True`` only if the real program ignores the line too, or
+    if the line cannot change who is promoted, whether commits survive, whether a node rejoins, or how clients find the
+    primary. ``differ`` records a difference that has no line, such as a missing setting. If each node has its own copy
+    of a file, read the file inside ``copy_of``, so that the copies are compared. Where the lab substitutes its own
+    component for the user's, pass ``replaces``, so that the substitute cannot fail a run.
 
 Nodes are matched by address and name, so a patroni.yml, a server of haproxy.cfg and a container can be one node.
 """
@@ -56,17 +61,20 @@ class Draft(DraftState):
     __slots__ = ()
 
     def document(self, files: Sequence[str], nodes: int | None) -> Document:
-        """Complete the draft and return it as a cluster document. nodes: overrides the number of nodes."""
+        """Complete the draft and return it as a cluster document. ``nodes``, if given, overrides the node count."""
         return lay_out(self, files, nodes)
 
 
 def cluster_name(text: str) -> str:
-    """Return a valid cluster name: letters, digits, - and _, at most 42."""
+    """Convert text to a valid cluster name, which has at most 42 letters, digits, hyphens and underscores."""
     return NOT_A_NAME.sub("-", text).strip("-_")[:CLUSTER_NAME_MAX]
 
 
 def host_and_port(text: str, default: int | None = None) -> tuple[str, int | None]:
-    """Return host and port of ``host:port``, ``[::1]:5432`` or ``http://host:port/…``; the port may be the default."""
+    """Split ``host:port``, ``[::1]:5432`` or ``http://host:port/…`` into host and port.
+
+    The port defaults to ``default``.
+    """
     text = text.strip().strip("'\"").rpartition("://")[2].partition("/")[0]
     host, colon, port = text.rpartition(":")
     if colon and port.isdecimal():

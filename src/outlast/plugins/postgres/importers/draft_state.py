@@ -1,4 +1,4 @@
-"""What a draft holds, and the methods by which readers record it. ``draft.py`` has the rules for readers."""
+"""The state of an import draft, and the methods with which importers fill it. See ``draft.py`` for how to use them."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ NODES_DEFAULT: Final = 3
 """The number of nodes when the files describe one or none."""
 
 DEFINITE: Final = 8
-"""The strength of a claim that rests on the manager's own configuration or container."""
+"""The claim strength from which a manager counts as certain, because its own configuration or container was read."""
 
 SUBNET: Final = "172.28.0.0/24"
 """The subnet of a cluster whose files name no addresses."""
@@ -44,9 +44,14 @@ NOT_A_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+")
 
 @dataclass(slots=True)
 class DraftNode:
-    """A database server. hosts: its names and addresses. ports: where it listens. files: those that describe it.
+    """A database server that the imported files describe.
 
-    endpoint: the host and port that its own file advertises. api_port: that of its manager's REST API.
+    Attributes:
+        hosts: The server's names and addresses.
+        ports: The ports on which it listens.
+        files: The files that describe it.
+        endpoint: The host and port that the server's own file advertises.
+        api_port: The port of its manager's REST API.
     """
 
     name: str
@@ -62,32 +67,33 @@ class DraftNode:
 
     @property
     def address(self) -> str | None:
-        """Its IPv4 address, if a file states it."""
+        """The node's IPv4 address, or None if no file gives one."""
         return next((host for host in sorted(self.hosts) if is_address(host)), None)
 
 
 @dataclass(slots=True)
 class DraftState:
-    """What is known of the cluster so far.
+    """What an import has learnt about the cluster so far.
 
     Attributes:
         dcs: The members of the DCS, by ``host:port``.
         services: Each service's kind, by name.
-        claims: The strongest claim for each system.
+        claims: The strength and location of the strongest evidence for each cluster manager.
         renamed: The lab's name for each node whose own name is not valid.
         binds: The purpose of each HAProxy port, as the suffix of a published port's name.
-        without_servers: A place that should name servers and names none. It is an error unless another file does.
-        disputed: For each key on which equal sources disagree, the value that was not taken.
+        without_servers: The location of a file that should list servers but lists none. The import fails unless
+            another file lists some.
+        disputed: For each key on which sources of equal precedence disagree, the value that was not taken.
         selected: Whether a reader found the cluster that ``--cluster`` names.
         added_nodes: How many of the nodes are in no file.
         supplied: The reasons for an unknown fact that no longer hold, because another file was read.
-        differences: Those that no note or warning stands for.
-        copies: For each kind of file that every node has, what each copy states.
+        differences: The differences from the lab that are not derived from a note or a warning.
+        copies: For each kind of file that every node has, the settings in each copy.
         hba: Each complete set of pg_hba rules.
         logins: The connections that the cluster's own programs make.
         included: The real paths of the files that were read because another file names them.
         proxy_hosts: The addresses on which HAProxy accepts writes.
-        claimed: See ``expect_unique``.
+        claimed: Where each value passed to ``expect_unique`` was first seen.
         data_directories: The data directories that each program's files name.
         unrendered: The lines that were left out only because they are templates.
     """
@@ -132,11 +138,14 @@ class DraftState:
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.ASSUMED, at, reason))
 
     def unknown(self, fact: Fact, reason: str, at: At | None = None) -> None:
-        """Record that a fact is decided somewhere unseen. The reason is a phrase, such as "set inside the image"."""
+        """Record that a fact is set somewhere that the import cannot read.
+
+        The reason is a phrase, such as "set inside the image".
+        """
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.UNKNOWN, at, reason))
 
     def supply(self, reason: str) -> None:
-        """Record that the configuration which ``unknown`` misses for this reason was read, before or after."""
+        """Cancel every earlier or later ``unknown`` with this reason, because the missing file has been read."""
         self.supplied.add(reason)
 
     def warn(
@@ -154,7 +163,7 @@ class DraftState:
     def differ(
         self, at: At, yours: str, lab: str, *, harmless: bool = False, replaces: ReplacedPart | None = None
     ) -> None:
-        """Record what the files amount to, and what the lab does instead."""
+        """Record a difference between the user's files (``yours``) and what the lab does instead (``lab``)."""
         self.differences.append(
             LabDifference(
                 file=at.file, line=at.line, yours=yours, lab=lab, decisive=not harmless, replaces=replaces
@@ -162,12 +171,12 @@ class DraftState:
         )
 
     def is_set(self, *key: str) -> bool:
-        """Return whether the user sets a key with ``--set``, which settles what the files leave open."""
+        """Return whether the user overrides a key with ``--set``."""
         return any(parse_override(text).path == key for text in self.options.settings)
 
     @contextmanager
     def copy_of(self, kind: str, at: At) -> Iterator[None]:
-        """Record what the with block takes as one node's copy of a kind of file."""
+        """Record the settings that are imported in the ``with`` block as one node's copy of a ``kind`` of file."""
         outer, self._copy = self._copy, FileCopy(at)
         self.copies.setdefault(kind, []).append(self._copy)
         try:
@@ -176,12 +185,12 @@ class DraftState:
             self._copy = outer
 
     def expect_unique(self, at: At, what: str) -> None:
-        """Record something that no two members can share, such as "the node_id 1"."""
+        """Record a value that must be unique among members, such as "the node_id 1". A repeat becomes a difference."""
         if self.claimed.setdefault(what, at) != at:
             self.differ(at, f"{what} is used twice", "nothing is shared in the lab")
 
     def expect_same(self, at: At, key: Path, value: JsonValue) -> None:
-        """Record a value that must be equal in all copies of the current file. It is never printed."""
+        """Record a value that must be equal in all nodes' copies of the current file. The value is never printed."""
         if self._copy is not None:
             self._copy.values[key] = (value, at)
 
@@ -198,7 +207,10 @@ class DraftState:
         self.data_directories.setdefault("manager", {})[directory.rstrip("/")] = at
 
     def default(self, to: Path, value: JsonValue, reason: str) -> None:
-        """Set a key unless a file states it. The reason is a phrase, such as "HAProxy's default"."""
+        """Give a key a default, which applies unless a file sets the key. The first default for a key wins.
+
+        The reason is a phrase, such as "HAProxy's default".
+        """
         self.defaults.setdefault(to, (value, reason))
 
     def unsupported_manager(self, name: str, at: At) -> None:
@@ -223,13 +235,13 @@ class DraftState:
         )
 
     def note(self, at: At, action: Action, text: str, *, harmless: bool = False, key: Path = ()) -> None:
-        """Add a note on how a line was used. key: see ``ImportNote``."""
+        """Add a note on how a line was used. ``key`` is the cluster file key that the line sets, if any."""
         self.notes.append(ImportNote(at, action, text, harmless, key))
 
     def leave_out(
         self, at: At, why: str, *, harmless: bool = False, replaces: ReplacedPart | None = None
     ) -> None:
-        """Note that a line is not in the cluster file."""
+        """Note that a line was not imported into the cluster file."""
         self.notes.append(ImportNote(at, Action.LEFT_OUT, why, harmless, replaces=replaces))
 
     def change(
@@ -263,8 +275,8 @@ class DraftState:
 
         Args:
             at: Where a file states the value.
-            to: The key.
-            value: Its value.
+            to: The key in the cluster file.
+            value: The value to set.
             text: The note's text, instead of ``key: value``.
             why: The reason, if the value differs from the one in the file.
             precedence: The strength of this source by the real program's rules.
@@ -283,7 +295,8 @@ class DraftState:
             self.disputed.pop(to, None)
         elif before != value:
             if precedence == held:
-                self.disputed.setdefault(to, (value, at))  # which becomes an error or a warning
+                # check_settings() turns the dispute into an error or a warning.
+                self.disputed.setdefault(to, (value, at))
             self.leave_out(
                 at, f"{key} is already set to {shown(before)} by {first.file}:{first.line}", harmless=True
             )
@@ -298,7 +311,7 @@ class DraftState:
         )
 
     def retract(self, to: Path, why: str, *, harmless: bool = False) -> None:
-        """Remove a key that was taken, and turn its notes into "left out"."""
+        """Remove a key that was imported, and change its notes to "left out" with the reason ``why``."""
         self.defaults.pop(to, None)
         self.disputed.pop(to, None)
         if self.settings.pop(to, None) is None:
@@ -309,7 +322,10 @@ class DraftState:
         ]
 
     def claim(self, system: str, strength: int, at: At) -> None:
-        """Record evidence for a system. The strongest claim decides which system it is."""
+        """Record evidence that the cluster uses the manager ``system``.
+
+        The manager with the strongest claim is chosen.
+        """
         if self.claims.get(system, (0, at))[0] < strength:
             self.claims[system] = (strength, at)
 
@@ -330,7 +346,10 @@ class DraftState:
         return self._described(self._find(name, _place(host, port), port), name, host, port, at)
 
     def own_node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
-        """Return the node whose own file is being read. Two such files are one node only if they agree on it."""
+        """Return the node whose own file is being read, and add it if it is new.
+
+        Two such files describe the same node only if they agree on its name, host and port.
+        """
         node = self._find(name, _place(host, port), port)
         if node and node.endpoint and (node.endpoint != (host, port) or (name and name not in node.hosts)):
             node = None
@@ -398,7 +417,7 @@ class DraftState:
 
 
 def _place(host: str, port: int | None) -> str:
-    """Several servers on one machine's loopback differ by their ports."""
+    """Return a host's identity for matching nodes. For loopback it includes the port, which tells servers apart."""
     return f"localhost:{port}" if host in LOOPBACK and host and port is not None else host
 
 

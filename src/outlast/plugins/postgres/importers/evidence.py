@@ -1,4 +1,4 @@
-"""The terms in which an import records what it knows, and how it knows it."""
+"""The types with which an import records what it knows about a cluster, and how it knows it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.history._lab_differences import ReplacedPart
 
 
 class Fact(StrEnum):
-    """One of the six facts that decide which cluster an import describes."""
+    """One of the six key facts about an imported cluster."""
 
     MANAGER = "manager"
     NODES = "nodes"
@@ -29,7 +29,7 @@ class Basis(StrEnum):
 
 
 class Precedence(IntEnum):
-    """How strong the source of a value is. Any integer between these levels is valid too."""
+    """The precedence of a value's source: higher overrides lower. Any integer between these levels is valid too."""
 
     DEFAULT = 0
     """The real program's default, for a key that no file states."""
@@ -40,12 +40,12 @@ class Precedence(IntEnum):
     OVERRIDE = 30
     """A source that overrides ordinary configuration, such as an environment variable or a node's own value."""
     OPTION = 100
-    """An option of ``outlast import``. Readers do not use it."""
+    """An option of ``outlast import``. Importers do not use this level."""
 
 
 @dataclass(frozen=True, slots=True)
 class FactEvidence:
-    """Why a fact is believed: a place, a reason, or both."""
+    """The evidence for a fact: a location in a file, a reason, or both."""
 
     basis: Basis
     at: At | None = None
@@ -54,7 +54,7 @@ class FactEvidence:
 
 @dataclass(frozen=True, slots=True)
 class ImportedFact:
-    """One of the six facts: its value in the cluster file, and how it is known."""
+    """A key fact about an imported cluster: its value in the cluster file, and the evidence for it."""
 
     name: Fact
     value: str
@@ -62,7 +62,7 @@ class ImportedFact:
 
     @property
     def source(self) -> str:
-        """How it is known, as a report prints it: ``read: patroni.yml:12`` or ``assumed: REASON``."""
+        """How the fact is known, as a report prints it: ``read: patroni.yml:12`` or ``assumed: REASON``."""
         basis, at, reason = self.evidence.basis, self.evidence.at, self.evidence.reason
         if at is None:
             return f"{basis}: {reason}"
@@ -71,7 +71,10 @@ class ImportedFact:
 
 @dataclass(frozen=True, slots=True)
 class Caveat:
-    """A warning. It is also a decisive difference, unless it is ``harmless``: the lab does what the user's files do."""
+    """A warning from an import.
+
+    Unless it is ``harmless``, it also counts as a difference that keeps a run from passing.
+    """
 
     at: At | None
     text: str
@@ -85,7 +88,7 @@ class Caveat:
 
 @dataclass(frozen=True, slots=True)
 class ImportOptions:
-    """What the user stated beside the files. Each option overrides the files.
+    """The command-line options of an import. Each option overrides the files.
 
     Attributes:
         system: The cluster manager.

@@ -1,4 +1,4 @@
-"""Derives the six facts from the finished cluster, and finds how each one is known."""
+"""Derives the key facts (manager, nodes, roles, sync, timing, version) of an imported cluster, with their evidence."""
 
 from __future__ import annotations
 
@@ -17,13 +17,17 @@ from outlast.plugins.postgres.section import POSTGRESQL
 SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
 _NAMES_SHOWN: Final = 5
 _IMPLIED: Final = 5
-"""The least strength of a claim that is more than a guess."""
+"""The minimum strength at which a claim about the manager is more than a guess."""
 
 
 def facts_of(
     draft: Draft, spec: ClusterSpec, timing: Mapping[tuple[str, ...], str]
 ) -> tuple[ImportedFact, ...]:
-    """Return the six facts. timing: the manager's timing settings with their values in the cluster."""
+    """Return the manager, nodes, roles, synchronous mode, timing and version, each with its evidence.
+
+    Args:
+        timing: The manager's timing settings, with their values in the cluster.
+    """
     has_manager_config = draft.claims.get(spec.system, (0,))[0] >= DEFINITE
     unseen = FactEvidence(Basis.UNKNOWN, reason="none of these files sets it")
     default = FactEvidence(Basis.ASSUMED, reason=f"{spec.traits.title or spec.system}'s default")
@@ -52,7 +56,7 @@ def facts_of(
 
 
 def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> FactEvidence | None:
-    """Return the first evidence that a reader recorded, trying the bases in order."""
+    """Return the first evidence that an importer recorded for a fact, trying ``bases`` in order."""
     items = [item for item in draft.evidence.get(fact, []) if item.reason not in draft.supplied]
     return next((item for basis in bases for item in items if item.basis is basis), None)
 
@@ -62,7 +66,7 @@ def _option(text: str) -> FactEvidence:
 
 
 def _setting(draft: Draft, fact: Fact, paths: Sequence[Path], otherwise: FactEvidence) -> FactEvidence:
-    """Return how a fact that consists of settings is known."""
+    """Return the evidence for a fact that is defined by the settings at ``paths``, or else ``otherwise``."""
     if option := next(filter(None, (setting_option(draft, path) for path in paths)), None):
         return FactEvidence(Basis.READ, option)
     if path := next((path for path in paths if path in draft.settings), None):

@@ -1,4 +1,4 @@
-"""Fits a draft to this machine: leaves out the settings that its programs would refuse."""
+"""Adapts a draft to this machine by omitting the settings that the installed programs would reject."""
 
 from __future__ import annotations
 
@@ -60,7 +60,8 @@ def _fit_postgresql(draft: Draft) -> None:
         for name, value in own.items()
     }
     _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
-    # The lab does not use these values, but one that is invalid keeps its own node from starting.
+    # The lab does not use the losing values of disputed keys, but an invalid one keeps the user's node from starting,
+    # so it is reported.
     for path, (value, at) in draft.disputed.items():
         if path[:2] == ("postgresql", "parameters") and not OF_THE_MACHINE.fullmatch(name := str(path[2])):
             for reason in draft.machine.refused(major, {name: text(value)}).values():
@@ -112,7 +113,7 @@ def _fit_hba(draft: Draft) -> None:
 
 
 def _fit_programs(draft: Draft) -> None:
-    """Ask each program about its section: through the machine, or else through its importer."""
+    """Drop the settings that an installed program rejects, asking the machine or else the program's importer."""
     for section in dict.fromkeys(str(path[0]) for path in draft.settings if len(path) == 2):
         refusals = getattr(draft.machine, f"refused_by_{section}", None)
         importer: object = IMPORTERS.get(section)

@@ -52,7 +52,7 @@ _FOLLOWS: Final = {
     **dict.fromkeys(("fastinter", "downinter", "timeout_check"), "inter"),
     "timeout_queue": "timeout_connect",
 }
-"""Settings that default to the value of another."""
+"""Maps each HAProxy setting that defaults to the value of another setting to that other setting."""
 _LEFT_OUT: Final[Mapping[str, str]] = {
     **dict.fromkeys(
         ("log", "log-format", "log-tag", "user", "group", "chroot", "daemon", "pidfile"),
@@ -71,7 +71,7 @@ _LEFT_OUT: Final[Mapping[str, str]] = {
 }
 _DCS_PORTS: Final = (2181, 2379, 8500)
 _LAST_WINS: Final = {"mode": 1, "retries": 1, "maxconn": 1, "timeout": 2, "option": 2}
-"""How many words name the setting, for the lines that override earlier ones."""
+"""For each keyword whose last line overrides earlier ones, the number of leading words that identify the setting."""
 _NOT_NODES: Final = {
     "other": "the servers in this backend are not PostgreSQL servers",
     "pooler": "the servers in this backend are poolers or proxies, so they are not imported as nodes",
@@ -88,16 +88,19 @@ class HaproxyImporter:
     rank = 60
 
     def fits(self, source: Source) -> bool:
-        """It has a section of proxies."""
+        """Return whether the file has an HAProxy section header."""
         header = r"^[ \t]*((listen|backend|frontend)[ \t]+[\w\"']|(global|defaults)[ \t\r]*$)"
         return re.search(header, source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the servers of PostgreSQL backends as nodes, and their checks and timeouts for the lab's HAProxy."""
+        """Import the servers of PostgreSQL backends as nodes, and their checks and timeouts for the lab's HAProxy."""
         self.read_together([source], draft)
 
     def read_together(self, sources: Sequence[Source], draft: Draft) -> None:
-        """Read each file that has a database's backend. The others add to it, as with several ``-f`` options."""
+        """Import each file that has a database backend.
+
+        Files without such a backend are combined with each of them, as HAProxy does with several ``-f`` options.
+        """
         alone = {source: read_sections(source) for source in sources}
         mains = [
             source
@@ -188,7 +191,7 @@ def _backends(draft: Draft, source: Source, sections: Sequence[Section]) -> list
 
 
 def _places(backend: Section) -> set[tuple[str, int]]:
-    """Return the hosts and ports, of service or of check, by which two backends are seen to share a server."""
+    """Return the (host, port) pairs of a backend's servers and health checks, to detect servers that backends share."""
     return {
         (server.database_host, port)
         for server in backend.servers
@@ -198,14 +201,15 @@ def _places(backend: Section) -> set[tuple[str, int]]:
 
 
 def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
-    """Return the backends of one cluster. Those that share a server belong together."""
+    """Return the backends of the cluster to import. Backends that share a server belong to the same cluster."""
     groups: list[list[Section]] = []
     for backend in backends:
         joined = [group for group in groups if any(_places(backend) & _places(other) for other in group)]
         groups = [group for group in groups if group not in joined]
         groups.append([*(other for group in joined for other in group), backend])
     writable = [group for group in groups if any(backend.role == WRITE for backend in group)]
-    if len(writable) < 2:  # a fixed list of standbys shares no server with its primary's backend
+    # One cluster: a read backend with a fixed list of standbys may share no server with the write backend.
+    if len(writable) < 2:
         return list(backends)
     named = {next(backend.name for backend in group if backend.role == WRITE): group for group in writable}
     hosts = {host for node in draft.nodes for host in node.hosts}
@@ -227,7 +231,8 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
     elif all(
         len({server.host for backend in group for server in backend.servers}) == 1 for group in groups
     ) and all(_is_known(group, hosts) for group in groups):
-        return list(backends)  # a port for each node of the cluster that the other files describe
+        # Each backend is a port for one node of the cluster that the other files describe.
+        return list(backends)
     else:
         name = draft.select({name: group[0].at for name, group in named.items()})
     for group in groups:
@@ -289,7 +294,7 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
 
 
 def _add_primary(draft: Draft, backend: Section, servers: Sequence[ListedServer]) -> None:
-    """Add the primary that a fixed list of standbys leaves out."""
+    """Mark or add a primary, for a configuration whose first backend is a fixed list of standbys."""
     if any(node.role == "primary" for node in draft.nodes):
         return
     named = next(
@@ -314,7 +319,7 @@ def _listed(backend: Section, server: Server) -> ListedServer:
 
 
 def _claim(draft: Draft, backends: Sequence[Section]) -> None:
-    """Infer the manager from the health check. One that asks no manager is weak evidence of having none."""
+    """Infer the manager from the health checks. Checks that do not ask Patroni are weak evidence of no manager."""
     for backend in backends:
         if backend.asks_patroni and backend.check is not None:
             is_only_evidence = not draft.claims
@@ -383,7 +388,7 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
 
 
 def _bound(draft: Draft, line: Line, purpose: str) -> None:
-    """Remember what a port of HAProxy's is for: a docker-compose.yml publishes it by its number."""
+    """Record the purpose of a bound port, because other files such as docker-compose.yml refer to it only by number."""
     if len(line.words) > 1 and (port := host_and_port(line.words[1])[1]) is not None:
         draft.binds[port] = purpose
 
@@ -393,7 +398,7 @@ def _number(text: str) -> JsonValue:
 
 
 def _settings(backend: Section, frontends: Sequence[Section]) -> Iterator[Setting]:
-    """Yield what applies to a backend, its frontend and each of its servers."""
+    """Yield the settings that apply to a backend, its frontend and its servers, under their cluster file names."""
     for name in ("connect", "check", "queue", "client", "server"):
         holder = frontends[0] if name == "client" and frontends else backend
         tunnel = backend.last("timeout", "tunnel") if name in ("client", "server") else None
@@ -414,7 +419,10 @@ def _settings(backend: Section, frontends: Sequence[Section]) -> Iterator[Settin
 
 
 def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence[Section]) -> None:
-    """Take the settings of the first backend, since a lab has one set of them. Only ``balance`` is the read port's."""
+    """Import the settings of the first backend, because the lab's HAProxy has one set of settings for all ports.
+
+    The exception is ``balance``, for which the read backend's value is preferred.
+    """
     first, *others = (list(_settings(backend, _frontends(backend, sections))) for backend in backends)
     rest = [setting for settings in others for setting in settings]
     chosen: dict[str, JsonValue] = {}

@@ -25,7 +25,7 @@ _EMBEDDED: Final = (
     (("spec", "values"), ("spec", "chart", "spec", "chart")),
     (("spec", "source", "helm", "valuesObject"), ("spec", "source", "chart")),
 )
-"""Where Flux's HelmRelease and Argo CD's Application have the values, and the chart's name."""
+"""The paths of the values and of the chart's name, in Flux's HelmRelease and in Argo CD's Application."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +33,9 @@ class Release:
     """The values of one installation of a chart.
 
     Attributes:
-        name: The release's or the section's name, "" for a whole file.
+        name: The name of the release, or the chart's key in a parent chart's values, or "" for a plain values file.
         values: The chart's own values.
-        unseen: Where further values come from that are not in the file, if anywhere.
+        unseen: The location of a reference to further values outside the file, or None.
     """
 
     name: str
@@ -45,14 +45,15 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class ChartImporter:
-    """Reads the values of one chart.
+    """An importer for the values of one Helm chart.
 
     Attributes:
-        name: Its name for ``--format``.
-        rank: As any importer's.
-        matches: Returns whether values are this chart's. It also gets the chart's or the section's name, or "".
-        take: Puts the values into a draft. It also gets the cluster's name, or "".
-        prepare: Rewrites the values first, as the chart or its operator does.
+        name: The importer's name for ``--format``.
+        rank: The importer's position in the order in which importers run; lower runs first.
+        matches: Takes the values and a name, and returns whether the values are for this chart. The name is the
+            chart's name, its key in a parent chart's values, or "" if unknown.
+        take: Takes a ``Walk`` over the values and the cluster's name (or ""), and puts the values into the draft.
+        prepare: Rewrites the values before ``take``, as the chart or its operator does.
     """
 
     name: str
@@ -62,8 +63,8 @@ class ChartImporter:
     prepare: Callable[[Resource, Draft], Document] = lambda resource, _: resource.document
 
     def fits(self, source: Source) -> bool:
-        """It has this chart's values."""
-        if not _KEY.search(source.text):  # parsing a long file of another format as YAML is slow
+        """Return whether the file contains values for this chart."""
+        if not _KEY.search(source.text):  # a quick test first, because parsing a long non-YAML file is slow
             return False
         try:
             return any(True for _ in self._releases(source))
@@ -71,7 +72,7 @@ class ChartImporter:
             return False
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take one release. A file that has none is read whole, since ``--format`` named the chart."""
+        """Import one release. If none is recognised, ``--format`` named this chart, so the whole file is its values."""
         found = [*self._releases(source)] or [Release("", source.yaml())]
         by_name = {
             release.name
@@ -104,7 +105,11 @@ class ChartImporter:
                     yield from self._within(release, str(lookup(document.data, *chart)))
 
     def _within(self, release: Release, chart: str) -> list[Release]:
-        """Return the sections that are this chart as an enabled dependency, or else the release if it is this chart."""
+        """Return this chart's releases within a set of values.
+
+        If the values have sections for this chart as a dependency, the enabled sections are returned. Otherwise
+        ``release`` itself is returned if its values are for this chart.
+        """
         document = release.values
         sections = {
             key: values

@@ -1,4 +1,4 @@
-"""Reads a user's files as one cluster: collects the evidence, settles it, and derives the facts."""
+"""Reads a user's files as one cluster: collects the evidence, resolves conflicts, and derives the facts."""
 
 from __future__ import annotations
 
@@ -55,11 +55,11 @@ class Imported:
     formats: frozenset[str] = frozenset()
 
     def of(self, action: Action) -> tuple[ImportNote, ...]:
-        """Return the notes of what was taken, changed or left out."""
+        """Return the notes that have this ``action``."""
         return tuple(note for note in self.notes if note.action is action)
 
     def fact(self, name: Fact | str) -> ImportedFact:
-        """Return one of the six facts."""
+        """Return the fact with this name, such as the manager or the version."""
         return {str(fact.name): fact for fact in self.facts}[name]
 
 
@@ -79,7 +79,7 @@ def import_files(
         machine: The programs that the lab will run.
         format_: The kind of all the files. By default, each file's kind is detected.
         nodes: Short for ``options.nodes``.
-        options: What the user states beside the files.
+        options: The command-line options, which override the files.
         more: Sources that are not files, each with its importer.
 
     Raises:
@@ -116,13 +116,13 @@ def import_files(
     sync_guard.warn_if_unseen(draft, spec, result.fact(Fact.SYNC).evidence, sources)
     _warn_of_substitutes(draft, result, timing)
     warnings: dict[str, Caveat] = {}
-    for warning in draft.warnings:  # the files of a cluster's nodes often repeat each other
+    for warning in draft.warnings:  # deduplicate, because the nodes' files often cause the same warning
         warnings.setdefault(warning.text, warning)
     return replace(result, spec=_with_differences(draft, result, files), warnings=tuple(warnings.values()))
 
 
 def _unrecognised(sources: Sequence[Source], format_: str | None, *, is_alone: bool) -> list[Source]:
-    """Return the files of other programs, such as keepalived. Raises ConfigError if nothing else would be left."""
+    """Return the files that no importer recognises. Raises ConfigError if nothing would be left to import."""
     errors = {}
     for source in sources:
         try:
@@ -141,7 +141,7 @@ def _read_once(
     options: ImportOptions,
     more: Sequence[tuple[Importer, Source]],
 ) -> Draft:
-    """Read the files. One that another includes counts only where it is included."""
+    """Read the files into a draft. A file that another file includes is read only through that include."""
     draft = (
         _read(sources, machine, format_, options, more)
         if more
@@ -213,9 +213,9 @@ def _read_cluster(
 
 
 def _add_program_defaults(draft: Draft) -> None:
-    """Give the real programs' defaults to the keys for which a lab has its own.
+    """Apply the real programs' defaults to the keys for which a lab would use a different default.
 
-    A manager that ``--system`` replaces still gives its defaults, so that a synchronous cluster stays synchronous.
+    The defaults of a manager that ``--system`` replaces still apply, so that a synchronous cluster stays synchronous.
     """
     for name in (draft.replaced_system, draft.system):
         if name is not None and isinstance(manager := system(name), PostgresSystem):

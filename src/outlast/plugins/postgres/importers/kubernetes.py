@@ -44,7 +44,7 @@ class Resource:
 
     @property
     def at(self) -> At:
-        """The line of its kind."""
+        """The location of the object's ``kind`` line."""
         return At(self.file, self.document.place(("kind",)).line, f"kind: {self.text('kind')}")
 
 
@@ -56,13 +56,16 @@ def lookup(data: object, *path: str | int) -> object:
 
 
 def subdocument(document: Document, root: Path, data: Mapping[str, JsonValue]) -> Document:
-    """Return the mapping at root as a document of its own, with its lines."""
+    """Return ``data``, the mapping at the path ``root``, as a separate document that keeps its line numbers."""
     places = {path[len(root) :]: at for path, at in document.places.items() if path[: len(root)] == root}
     return Document(data, {(): document.place(root), **places})
 
 
 def resources(source: Source, wanted: re.Pattern[str], draft: Draft) -> Iterator[Resource]:
-    """Yield the objects of a file, with each list opened. Documents in which wanted is not found are not parsed."""
+    """Yield the Kubernetes objects in a file, flattening ``List`` objects into their items.
+
+    YAML documents that do not match the pattern ``wanted`` are skipped without being parsed.
+    """
     for part in source.documents():
         if wanted.search(part.text):
             yield from _opened(part.yaml(), source.file)
@@ -92,7 +95,7 @@ def whole_number(walk: Walk, *path: str | int, least: int = 0) -> int | None:
 
 
 def flag(walk: Walk, *path: str | int) -> bool | None:
-    """Return the switch at a path, or None. Raises ConfigError for any other value."""
+    """Return the boolean at a path, or None. Raises ConfigError for any other value."""
     value = switch(walk.get(*path))
     if value is not None and not isinstance(value, bool):
         raise walk.at(*path).error(f"must be true or false, got {kind_of(value)}")
@@ -100,7 +103,7 @@ def flag(walk: Walk, *path: str | int) -> bool | None:
 
 
 def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) -> None:
-    """Add a cluster's pods as nodes, numbered from first. Raises ConfigError for a number that no lab can have."""
+    """Add a cluster's pods as nodes, numbered from ``first``. Raises ConfigError for a number that no lab can have."""
     if not 1 <= count <= NODES_MAX:
         if draft.options.nodes is None:
             raise at.error(
@@ -122,7 +125,7 @@ def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) 
 
 
 def take_tag(draft: Draft, at: At, tag: str) -> None:
-    """Take the PostgreSQL version in an image's tag, such as 16.4-bookworm or 2.15-pg16."""
+    """Import the PostgreSQL version in an image's tag, such as 16.4-bookworm or 2.15-pg16."""
     match = _TAG_VERSION.match(tag[:128])
     take_version(draft, match[1] if match else None, at)
     if match is None:
@@ -131,7 +134,7 @@ def take_tag(draft: Draft, at: At, tag: str) -> None:
 
 
 def take_owner(draft: Draft, at: At, user: str) -> None:
-    """Take the application's role."""
+    """Import the application's role, or note why the lab cannot use that name."""
     if reason := why_no_user(draft, user):
         draft.leave_out(at, reason, harmless=True)
     else:
@@ -145,7 +148,7 @@ def take_owner(draft: Draft, at: At, user: str) -> None:
 
 
 def warn_of_replica(draft: Draft, at: At) -> None:
-    """Warn that a cluster follows another, which the lab does not have."""
+    """Warn that the user's cluster is a replica of another cluster, which the lab does not reproduce."""
     draft.warn(
         at,
         "this cluster is a read-only replica of another cluster, but the lab runs it as a writable cluster",

@@ -29,7 +29,7 @@ _PREFIX_MAX: Final = 24
 
 
 def lay_out(draft: DraftState, files: Sequence[str], nodes: int | None) -> Document:
-    """Return the cluster as a document in which each value keeps its place in the user's files."""
+    """Return the cluster as a document in which each value keeps its file and line from the user's files."""
     if draft.without_servers is not None and not draft.nodes:
         raise draft.without_servers.error(
             "no container appears to be a PostgreSQL server, based on its image, build, command or name",
@@ -105,7 +105,7 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
 
 
 def _owners(kind: str, name: str) -> list[str]:
-    """Return the systems of the plugin that provides a service or a section. Empty if every system can have it."""
+    """Return the systems of the plugin that provides a service or a section. The list is empty if it is generic."""
     owner = Registry(kind).plugin_of(name)
     return list(owner.plugin.systems) if owner else []
 
@@ -158,7 +158,7 @@ def _drop_ports(draft: DraftState, member: str) -> None:
 
 
 def _add_own_proxy(draft: DraftState, at: At) -> None:
-    """Add the proxy of a system whose proxy is its manager, unless a file describes it."""
+    """Add the proxy service if the manager is itself a proxy, such as Pgpool-II, and no file describes it."""
     for kind in traits_of(draft.system).routes:
         if draft.system in _owners("services", kind):
             draft.service(kind, kind, at)
@@ -202,7 +202,7 @@ def _member(draft: DraftState, node: DraftNode, *, placed: bool) -> JsonValue:
 
 
 def _first_primary(draft: DraftState) -> DraftNode:
-    """Return the stated primary, else the first node that may be one."""
+    """Return the node that the files name as the primary, or else the first node that is eligible."""
     return min(
         draft.nodes,
         key=lambda node: (
@@ -215,7 +215,10 @@ def _first_primary(draft: DraftState) -> DraftNode:
 
 
 def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
-    """Return the members of etcd: as many as the files name, made odd, each on its own host."""
+    """Return the cluster file's ``dcs`` value: as many etcd members as the files name, rounded down to an odd number.
+
+    The value is a list if the members can keep their own addresses, and otherwise a count.
+    """
     count = len(draft.dcs) or 1
     if count % 2 == 0:
         at = next(iter(draft.dcs.values()))
@@ -232,7 +235,10 @@ def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
 
 
 def _network(draft: DraftState) -> str | None:
-    """Return a network that holds every node's address. None if some have none or they are too far apart."""
+    """Return a subnet that contains the addresses of all nodes and DCS members.
+
+    The result is None if a node's address is missing or duplicated, or if no subnet up to /16 fits.
+    """
     addresses = [node.address for node in draft.nodes if node.hosts]
     known = [address for address in addresses if address is not None]
     if len(known) != len(addresses) or len(set(known)) != len(known) or not known:

@@ -1,4 +1,4 @@
-"""The servers that a proxy lists, as nodes."""
+"""Converts the servers that a proxy lists into nodes of the draft."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode
 
 @dataclass(frozen=True, slots=True)
 class ListedServer:
-    """A server in one of a proxy's lists. ``port`` is None if it is not PostgreSQL's own."""
+    """A server in one of a proxy's lists.
+
+    ``port`` is None if the listed port is not PostgreSQL's, such as a pooler's.
+    """
 
     at: At
     name: str

@@ -7,28 +7,28 @@ from typing import Protocol
 
 
 class Machine(Protocol):
-    """What an import has to know of the machine that the lab will be on."""
+    """The questions that an import asks about the machine on which the lab will run."""
 
     def major(self, wanted: int | None) -> int | None:
-        """Return the major version that would run where wanted is asked for; None when there is none such."""
+        """Return the installed major version that matches ``wanted`` (None means any), or None if none does."""
         ...
 
     def with_libraries(self, libraries: tuple[str, ...]) -> int | None:
-        """Return the newest major version that has the most of these libraries, None when none has any."""
+        """Return the newest major version that has the most of these libraries, or None if none has any."""
         ...
 
     def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return which of these libraries to preload a version lacks."""
+        """Return the preload libraries, among ``libraries``, that PostgreSQL ``major`` lacks."""
         ...
 
     def refused(self, major: int | None, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what PostgreSQL of a version says against parameters, by name; {} when it takes all."""
+        """Return the error for each parameter that PostgreSQL ``major`` rejects, by name."""
         ...
 
     def refused_by_pgpool(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed Pgpool-II says against settings, by name."""
+        """Return the error for each setting that the installed Pgpool-II rejects, by name."""
         ...
 
     def refused_by_pgbouncer(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed PgBouncer says against settings, by name."""
+        """Return the error for each setting that the installed PgBouncer rejects, by name."""
         ...

@@ -16,7 +16,10 @@ from outlast.registry import Registry
 
 
 def normalised(options: ImportOptions) -> ImportOptions:
-    """Return options in which ``--set system=`` and ``--set nodes=N`` became their own options. Raises ConfigError."""
+    """Return the options with ``--set system=`` and ``--set nodes=`` converted to ``--system`` and ``--nodes``.
+
+    Raises ConfigError for a conflicting or invalid value.
+    """
     settings = []
     for override in map(parse_override, options.settings):
         if override.path == ("system",):
@@ -63,9 +66,9 @@ def setting_option(draft: Draft, path: Path) -> At | None:
 
 
 def withdraw_overridden(draft: Draft) -> None:
-    """Remove what the files state for the keys that ``--set`` replaces, and so settle any dispute on them.
+    """Remove the imported values of the keys that ``--set`` overrides, which also resolves any conflict about them.
 
-    The values themselves are set on the finished document, so that a bad one is refused and never left out.
+    The overrides are applied later, to the finished document, so that an invalid one fails instead of being dropped.
     """
     for override in map(parse_override, draft.options.settings):
         at, paths = At(override.place.file, None, ""), list[Path]([override.path])
@@ -81,5 +84,6 @@ def withdraw_overridden(draft: Draft) -> None:
         for path in list(draft.settings):
             if any(path[: len(replaced)] == replaced for replaced in paths):
                 draft.retract(path, f"overridden by {at.file}", harmless=True)
-        if override.path == ("version",) and type(override.value) is int:  # parameters are checked against it
+        # The version is needed early, to validate the parameters.
+        if override.path == ("version",) and type(override.value) is int:
             draft.take(at, override.path, override.value, precedence=Precedence.OPTION)

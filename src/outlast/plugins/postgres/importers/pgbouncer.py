@@ -1,4 +1,4 @@
-"""pgbouncer.ini: the pool before the servers. Source: PgBouncer's manual, "Configuration"."""
+"""Imports pgbouncer.ini, the connection pooler's settings. Source: PgBouncer's manual, "Configuration"."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ _DEFAULTS: Final = {
     "query_wait_timeout": "120",
     "tcp_user_timeout": "0",
 }
-"""PgBouncer's defaults, where a lab has other values."""
+"""PgBouncer's defaults for the settings where a lab uses a different default."""
 _OF_POOL: Final = {
     **{name: name for name in ("pool_mode", "min_pool_size", "reserve_pool_size", "server_lifetime")},
     **{name: name for name in ("max_db_connections", "max_user_connections")},
@@ -71,11 +71,11 @@ class PgbouncerImporter:
     rank = 70
 
     def fits(self, source: Source) -> bool:
-        """It has PgBouncer's own section."""
+        """Return whether the file has a ``[pgbouncer]`` section."""
         return re.search(r"^[ \t]*\[pgbouncer\]", source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the pool's settings as they apply to the application's database."""
+        """Import the pool's settings as they apply to the application's database."""
         draft.service("pgbouncer", "pgbouncer", At(source.file, None, ""))
         lines = list(_expanded(source, draft, PgbouncerReader(), []))
         settings, databases, users = (
@@ -96,7 +96,7 @@ class PgbouncerImporter:
 
 
 def _compare_target(draft: Draft, database: Assignment | None, at: At) -> None:
-    """Record it if PgBouncer connects to anything but HAProxy's port for writes."""
+    """Record a difference if PgBouncer connects to anything other than HAProxy's write port."""
     lab = "the lab's PgBouncer connects through HAProxy, which follows the primary"
     if database is None:
         draft.differ(at, "PgBouncer has no databases", lab, replaces="routing")
@@ -138,7 +138,7 @@ def pgbouncer_defaults(draft: Draft) -> None:
 def _expanded(
     source: Source, draft: Draft, reader: PgbouncerReader, seen: list[Path]
 ) -> Iterator[Assignment]:
-    """Yield each setting, with those of included files in place. A comment or quotes around a value are forgiven."""
+    """Yield each setting, expanding includes. Trailing comments and quotes around a value are stripped."""
     for line in reader.lines(source):
         section = line.section.lower()
         if line.name == INCLUDE:
@@ -155,7 +155,7 @@ def _expanded(
 
 
 def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | None:
-    """Return the entry through which the application's database is reached."""
+    """Return the ``[databases]`` entry for the application's database, and note how each entry was used."""
     names = {name: options_of(line.value).get("dbname", name) for name, line in lines.items()}
     known = draft.settings.get(("database",), (None,))[0]
     fitting = [
@@ -187,7 +187,7 @@ def _server(database: Assignment) -> tuple[str, str]:
 
 
 def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignment]) -> None:
-    """Take the pool's settings of the database, and above them those of the application's user."""
+    """Import the pool settings of the database entry, and then those of the application's user, which override them."""
     options = options_of(database.value) if database else {}
     user = users.get(options.get("user") or str(draft.settings.get(("user",), ("",))[0]))
     for precedence, line in enumerate((database, user), start=Precedence.OVERRIDE):

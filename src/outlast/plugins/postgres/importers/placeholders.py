@@ -1,4 +1,4 @@
-"""Keeps an unfilled template from passing as a value, whichever importer read it."""
+"""Detects unrendered template placeholders, so that no importer accepts one as a value."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _LINES_SHOWN = 8
 
 @contextmanager
 def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
-    """Replace a ConfigError that quotes a placeholder with one that says what it is."""
+    """Replace a ConfigError that quotes a placeholder with an error that explains that the template is unrendered."""
     try:
         yield
     except UnrenderedError:
@@ -31,7 +31,7 @@ def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
 
 
 def check_templates(draft: Draft, sources: Sequence[Source]) -> None:
-    """Raise ConfigError for a setting that holds a placeholder, and warn of other lines whose placeholder mattered."""
+    """Raise ConfigError if an imported setting holds a placeholder. Warn about placeholders on other used lines."""
     for value, at in draft.settings.values():
         if placeholder := placeholder_in(value):
             raise unfilled(placeholder, file=at.file, line=at.line, key=at.key or None)
@@ -69,7 +69,7 @@ def _is_defined(placeholder: str, sources: Sequence[Source]) -> bool:
 
 
 def _mattered(note: ImportNote, draft: Draft) -> bool:
-    """Return whether a line was used, or would have been if it had a value."""
+    """Return whether a line was imported, or would have been if its placeholder had been filled in."""
     if is_secret(note.at.key):
         return False
     return (

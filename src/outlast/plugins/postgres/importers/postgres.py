@@ -1,4 +1,4 @@
-"""PostgreSQL's parameters and pg_hba lines as people have them: which hold in a lab, and why others cannot."""
+"""Imports the PostgreSQL parameters and pg_hba lines that work in a lab, and explains why others are omitted."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 BUFFERS_MAX_MB: Final = 512
-"""shared_buffers of each server: all servers of a lab share one machine."""
+"""The largest ``shared_buffers`` that a lab's server gets, because all of a lab's servers share one machine."""
 
 UNFILLED_VERSION: Final = "the version is an unrendered template"
 TLS_ON: Final = "ssl is on"
-"""In ``Draft.supplied`` if the user's servers accept TLS."""
+"""The marker that is added to ``Draft.supplied`` if the user's servers accept TLS."""
 _OURS: Final = "Outlast manages the servers' listen addresses and file locations"
 _MANAGED: Final = "the cluster manager sets this parameter"
 _TLS: Final = "your certificates are not imported; set tls=on to generate test certificates"
@@ -68,7 +68,7 @@ _UNFILLED: Final = "the value is a template that only Ansible can render"
 _FOR_THE_MACHINE: Final = re.compile(
     r"\w+_(buffers|mem|cost|workers\w*|director(y|ies))|effective_\w+|max_worker_processes|log_\w+"
 )
-"""Parameters that fit a server to its hardware and paths. A failover goes the same way without them."""
+"""Matches the parameters that tune a server to its hardware and paths, and that do not affect a failover."""
 _SIZE: Final = re.compile(r"\s*(\d+)\s*(kB|MB|GB|TB)?\s*")
 _MB: Final = {"kB": 1 / 1024, "MB": 1.0, "GB": 1024.0, "TB": 1024.0**2, None: 8 / 1024}
 _METHODS: Final = ("trust", "md5", "scram-sha-256", "password")
@@ -81,7 +81,10 @@ def take_parameters(
     *,
     precedence: int = Precedence.FILE,
 ) -> None:
-    """Put parameters of postgresql.conf into a draft. at_of: where each is written."""
+    """Put postgresql.conf parameters into a draft.
+
+    ``at_of`` returns the file and line of a parameter, given its name.
+    """
     archives = switch(parameters.get("archive_mode")) in (True, "always")
     command = str(parameters.get("archive_command") or "")
     archives_nowhere = archives and _TRIVIAL_COMMAND.fullmatch(command) is not None
@@ -114,10 +117,10 @@ def take_parameters(
 
 
 def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
-    """Return whether a failover goes the same way without a parameter that the lab cannot take."""
-    if "." in name and may_hold_secret(name, value):  # an application's or an extension's login
+    """Return whether omitting this parameter from the lab has no effect on a failover."""
+    if "." in name and may_hold_secret(name, value):  # credentials of an application or an extension
         return True
-    if name == "listen_addresses":  # Patroni overrides it, and the port
+    if name == "listen_addresses":  # Patroni overrides both this and the port
         return draft.system == "patroni" or bool({"*", "0.0.0.0"} & set(words_of(value)))
     if name == "port":
         return draft.system == "patroni" or all(
@@ -128,9 +131,10 @@ def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
     if name == "hba_file":  # Patroni ignores its own pg_hba setting if this is set
         return draft.system != "patroni"
     if name.startswith("ssl_"):
-        return True  # the parameter ssl is the difference
+        return True  # the omitted parameter ``ssl`` already records the difference
     if name in ("primary_conninfo", "primary_slot_name", "standby_mode"):
-        return draft.system in ("patroni", "repmgr", "pg_auto_failover")  # they write these
+        # These managers set the parameters themselves.
+        return draft.system in ("patroni", "repmgr", "pg_auto_failover")
     return (
         bool(PARAMETERS.fullmatch(name))
         or value == ""
@@ -148,7 +152,7 @@ def warn_of_one_server(draft: Draft, at: At) -> None:
 
 
 def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
-    """Return why a parameter has no place in a lab, "" when it has."""
+    """Return why a parameter cannot be used in a lab, or "" if it can."""
     if name in _LEFT:
         return _LEFT[name]
     if name.startswith("recovery_"):
@@ -177,7 +181,7 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
 
 
 def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str]:
-    """Return the value a lab's server gets, and why where it is another."""
+    """Return the value that a lab's server gets, and the reason if it differs from the user's value (or else "")."""
     if name == "wal_keep_segments" and str(value).isdecimal():
         return (
             f"{int(value) * 16}MB",
@@ -192,7 +196,7 @@ def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str
 
 
 def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = REPLICATOR) -> None:
-    """Put pg_hba lines into a draft. replicator: what the files call the role that replicates."""
+    """Put pg_hba lines into a draft. ``replicator`` is the name of the replication role in the user's files."""
     kept: list[JsonValue] = []
     before, first = draft.settings.get(("postgresql", "pg_hba"), ([], None))
     known = before if isinstance(before, list) else []
@@ -229,7 +233,7 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
 
 
 def _why_no_hba(fields: list[str]) -> str:
-    """Return why a pg_hba line has no place in a lab, "" when it has."""
+    """Return why a pg_hba line cannot be used in a lab, or "" if it can."""
     kind = fields[0]
     if any("{{" in word for word in fields):
         return "the rule is a template that only Ansible can render"
@@ -240,7 +244,7 @@ def _why_no_hba(fields: list[str]) -> str:
         return "the rule applies only to encrypted connections; set tls=on to enable TLS with the lab's own rules"
     place = 3 if kind == "local" else 4
     if kind != "local" and re.fullmatch(r"[0-9.]+", "".join(fields[4:5])) and "/" not in fields[3]:
-        place = 5  # an address and its mask
+        place = 5  # the address is followed by a separate netmask
     method = "".join(fields[place : place + 1])
     if method not in _METHODS:
         return (
@@ -250,7 +254,7 @@ def _why_no_hba(fields: list[str]) -> str:
 
 
 def why_no_user(draft: Draft, name: str) -> str:
-    """Return why a role cannot be the application's in the lab, "" when it can."""
+    """Return why ``name`` cannot be the application's role in the lab, or "" if it can."""
     if not re.fullmatch(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?", name):
         return "role names in a lab may contain only letters, digits, - and _"
     if name in (SUPERUSER, REPLICATOR, "public", "none") or name.startswith("pg_"):
@@ -261,7 +265,7 @@ def why_no_user(draft: Draft, name: str) -> str:
 
 
 def nearest_major(draft: Draft, major: int) -> int:
-    """Return a version that labs run: this one, or the oldest on this machine if this one is too old."""
+    """Return ``major`` if labs support it, or else the oldest supported version, preferring an installed one."""
     if major >= OLDEST_MAJOR:
         return major
     return next(filter(draft.machine.major, range(OLDEST_MAJOR, NEWEST_MAJOR + 1)), OLDEST_MAJOR)
@@ -274,7 +278,7 @@ def note_unfilled_version(draft: Draft, text: str, at: At) -> None:
 
 
 def take_version(draft: Draft, number: int | str | None, at: At) -> None:
-    """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
+    """Import a version such as 17 or "17.4", even if it is not installed. ``number`` is None if the file names none."""
     if number is None:
         draft.leave_out(
             at,
@@ -284,7 +288,7 @@ def take_version(draft: Draft, number: int | str | None, at: At) -> None:
         return
     exact, major = str(number), int(str(number).partition(".")[0])
     known = draft.settings.get(("production_version",))
-    if known is None or known[0] == str(major):  # 17.4 says more than 17
+    if known is None or known[0] == str(major):  # prefer a precise version such as 17.4 to 17
         draft.settings["production_version",] = (exact, at)
     if major < OLDEST_MAJOR:
         why = (

@@ -21,7 +21,7 @@ from outlast.plugins.postgres.importers.synchronous import parse_standby_names, 
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
-"""A reason for ``Draft.unknown`` that is withdrawn if a postgresql.conf is imported too."""
+"""A reason to pass to ``Draft.unknown``. It is cancelled if a postgresql.conf is imported too."""
 _NAMES: Final = "synchronous_standby_names"
 _TYPICAL: Final = re.compile(
     r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"
@@ -32,7 +32,7 @@ _DEFAULTS: Final = {
     "wal_sender_timeout": "60s",
     "wal_receiver_timeout": "60s",
 }
-"""PostgreSQL's defaults that matter in a failure and that labs shorten."""
+"""PostgreSQL's defaults for the timeouts that matter in a failure and that labs normally shorten."""
 _NO_STANDBYS: Final = {"wal_level": ("minimal",), "max_wal_senders": ("0",), "hot_standby": ("off", "false")}
 _OWN_NODE: Final = ("primary_conninfo", _NAMES)
 
@@ -44,12 +44,12 @@ class PostgresqlImporter:
     rank = 80
 
     def fits(self, source: Source) -> bool:
-        """It has one of those names, or sets a parameter that only PostgreSQL has."""
+        """Return whether the file has one of PostgreSQL's file names, or sets a typical PostgreSQL parameter."""
         named = re.fullmatch(r"postgresql.*\.conf|recovery\.conf", source.name)
         return named is not None or _TYPICAL.search(source.text) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the settings, and the manager and nodes that they imply if no other file names any."""
+        """Import the settings, and the manager and nodes that they imply if no other file names any."""
         lines = _server_lines(draft, _with_siblings(source))
         if not lines:
             draft.warn(At(source.file, None, ""), "this file sets no parameters", harmless=True)
@@ -65,7 +65,7 @@ class PostgresqlImporter:
 
 
 def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record what the lab sets although a server's complete configuration does not."""
+    """Record the differences where a server's configuration lacks, or gets wrong, something that the lab sets."""
     if "listen_addresses" not in lines:
         draft.differ(
             at,
@@ -93,12 +93,12 @@ def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None
 
 
 def take_server_lines(draft: Draft, lines: Mapping[str, Assignment]) -> None:
-    """Take all the settings of one server whose node and manager the caller knows."""
+    """Import all the settings of one server whose node and manager the caller knows."""
     _take_settings(draft, lines, is_complete=True)
 
 
 def _with_siblings(source: Source) -> list[Source]:
-    """Return the files that a server reads together, so that each of them gives the same result."""
+    """Return ``source`` and the sibling files that a server reads with it, so that any of them imports the same way."""
     names, path = ("postgresql.conf", AUTO_CONF, "recovery.conf"), Path(source.file)
     if path.name not in names:
         return [source]
@@ -127,7 +127,7 @@ def _claim(draft: Draft, source: Source, lines: Mapping[str, Assignment]) -> Non
 
 
 def _take_nodes(draft: Draft, lines: Mapping[str, Assignment]) -> None:
-    """Add the primary, and the standbys that ``synchronous_standby_names`` lists or whose file this is."""
+    """Add the primary, the standbys in ``synchronous_standby_names``, and the standby that this file belongs to."""
     if (line := lines.get("primary_conninfo")) and line.value:
         options = connection_options(line.value)
         primary, host = _primary(draft, line.at), options.get("host", "").split(",")[0]
@@ -142,7 +142,7 @@ def _take_nodes(draft: Draft, lines: Mapping[str, Assignment]) -> None:
         try:
             wanted = parse_standby_names(line.value)
         except ValueError:
-            return  # reported with the settings
+            return  # _take_settings() reports the invalid value
         if wanted is None:
             return
         if named := [name for name in wanted.names if name != "*"]:
@@ -162,7 +162,7 @@ def _primary(draft: Draft, at: At) -> DraftNode:
 
 
 def _standby(draft: Draft, name: str, at: At) -> None:
-    """Add a standby, unless it is known by its name or may be one whose file gives no name."""
+    """Add a standby unless it is known already. If an unnamed standby exists, give it this name instead."""
     if any(name in node.hosts or (not name and node.at == at and node.role is None) for node in draft.nodes):
         return
     unnamed = next((node for node in draft.nodes[1:] if not node.hosts), None)

@@ -1,4 +1,4 @@
-"""Warns whenever an imported cluster may be less synchronous than the user's, whichever reader made it."""
+"""Warns if an imported cluster may be less synchronous than the user's cluster, whichever importer produced it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _TURNED_ON: Final = re.compile(
 
 
 def stated_sync(draft: Draft) -> dict[str, JsonValue]:
-    """Return the synchronous settings that the files amount to, before options change them."""
+    """Return the synchronous settings that result from the files and their defaults, before ``--set`` is applied."""
     known = {**draft.defaults, **draft.settings}
     return {str(path[0]): known[path][0] for path in SYNC_KEYS if path in known}
 

@@ -1,4 +1,4 @@
-"""A hand-set ``synchronous_standby_names`` as the synchronous settings of a cluster file.
+"""Converts a manually set ``synchronous_standby_names`` into the synchronous settings of a cluster file.
 
 Source: PostgreSQL manual, "Replication".
 """
@@ -17,7 +17,7 @@ _NO_WAIT: Final = ("off", "local", "false", "no", "0")
 
 
 def parse_standby_names(text: str) -> StandbyNames | None:
-    """Return what the setting means, None if it is empty. Raises ValueError if PostgreSQL would reject it."""
+    """Parse ``synchronous_standby_names``, or return None if it is empty. Raises ValueError if it is invalid."""
     text = text.strip()
     if not text:
         return None
@@ -51,8 +51,8 @@ def take_sync(draft: Draft, at: At, mode: str, *, count: int = 1, strict: bool |
 def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue = None) -> None:
     """Set the synchronous mode from ``synchronous_standby_names``. Raises ConfigError for a malformed value.
 
-    PostgreSQL never stops waiting by itself, so the mode is strict. ``commit`` is the ``synchronous_commit`` beside it,
-    which the caller takes as a parameter.
+    PostgreSQL never stops waiting by itself, so the mode is strict. ``commit`` is the same server's
+    ``synchronous_commit``. It is used only for a warning; the caller imports it.
     """
     try:
         wanted = parse_standby_names("" if value is None else str(value))

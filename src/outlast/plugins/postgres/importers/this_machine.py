@@ -17,12 +17,12 @@ class ThisMachine:
     """Validates a ``Draft``'s settings with the installed programs. A missing program rejects nothing."""
 
     def major(self, wanted: int | None) -> int | None:
-        """Return the major version that would run where wanted is asked for; None when there is none such."""
+        """Return the installed major version that matches ``wanted`` (None means any), or None if none does."""
         install = _found(wanted)
         return None if install is None else install.major
 
     def with_libraries(self, libraries: tuple[str, ...]) -> int | None:
-        """Return the newest major version that has the most of these libraries, None when none has any."""
+        """Return the newest major version that has the most of these libraries, or None if none has any."""
         counts = [
             (sum(has_libraries(install, [name]) for name in libraries), install.major)
             for install in installed()
@@ -31,7 +31,7 @@ class ThisMachine:
         return major if most else None
 
     def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return which libraries a version lacks: the installed build, or else the one that would be fetched."""
+        """Return the libraries that a version lacks. If it is not installed, judge by the build to be fetched."""
         install = _found(major, libraries)
         here = tuple(name for name in libraries if install is None or not has_libraries(install, [name]))
         if major is None or _found(major) is not None:

@@ -1,4 +1,4 @@
-"""Reads the values of a user's document, and notes those that no reader asked for."""
+"""Reads the values of a user's document, and notes the values that no importer read."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class Walk:
         self.draft = draft
 
     def at(self, *path: str | int) -> At:
-        """Return the place of a value."""
+        """Return the file and line of the value at a path."""
         return At(self._file, self._document.place(path).line, dotted(path))
 
     def get(self, *path: str | int) -> JsonValue:
-        """Return the value at a path, None where there is none; it counts as read.
+        """Return the value at a path, or None if there is none, and mark it as read.
 
         Raises ConfigError if a value on the way is not a mapping.
         """
@@ -47,7 +47,7 @@ class Walk:
         return here
 
     def mapping(self, *path: str | int) -> Mapped:
-        """Return the mapping at a path, {} where there is none. Raises ConfigError for anything else.
+        """Return the mapping at a path, or {} if there is none. Raises ConfigError for anything else.
 
         Its entries do not count as read yet.
         """
@@ -60,7 +60,7 @@ class Walk:
         return value
 
     def items(self, *path: str | int) -> list[JsonValue]:
-        """Return the list at a path, [] where there is none. Raises ConfigError for anything else."""
+        """Return the list at a path, or [] if there is none. Raises ConfigError for anything else."""
         value = self.get(*path)
         if value is None:
             return []
@@ -69,26 +69,31 @@ class Walk:
         return value
 
     def text(self, *path: str | int) -> str:
-        """Return the text at a path, "" where there is none. Raises ConfigError for a mapping or a list."""
+        """Return the text at a path, or "" if there is none. Raises ConfigError for a mapping or a list."""
         value = self.get(*path)
         if isinstance(value, dict | list):
             raise self.at(*path).error(f"must be a string, got {kind_of(value)}")
         return "" if value is None else str(value)
 
     def leave_out(self, why: str, *path: str | int, harmless: bool = False) -> None:
-        """Leave out the value at a path, if it is there, with everything below."""
+        """Note that the value at a path, with everything below it, is not imported.
+
+        Does nothing if there is no value.
+        """
         if (value := self.get(*path)) is not None:
             self.draft.leave_out(self.at(*path), why, harmless=harmless or value in ("", [], {}))
 
     def rest(self, why: str, *path: str | int, harmless: str = "") -> None:
-        """Leave out every unread value below a path. A password gets its own reason.
+        """Note every unread value below a path as not imported, with the reason ``why``. Secrets get their own reason.
 
-        harmless: a regular expression for the dotted keys below the path that are harmless.
+        Args:
+            harmless: A regular expression for the dotted keys, relative to the path, whose omission is harmless.
         """
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
-            # An unquoted brace or comma turns a password, or its end, into a key without a value.
+            # Do not print such a key: an unquoted brace or comma can turn a password, or its end, into a key without
+            # a value.
             siblings = self.get_unseen(*leaf[:-1])
             is_stray = self.get_unseen(*leaf) is None and (
                 secret or (isinstance(siblings, dict) and any(map(is_secret, siblings)))
