@@ -1,4 +1,4 @@
-"""What a user must know before changing some of PostgreSQL's parameters."""
+"""Caveats about changing PostgreSQL's parameters: which ones need a restart, and what ``*`` matches."""
 
 from __future__ import annotations
 

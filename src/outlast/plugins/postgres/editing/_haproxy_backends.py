@@ -23,7 +23,7 @@ _SERVER_LINES: Final = ("default-server", "server", "server-template")
 
 
 def edits_of_backends(backends: Iterable[Section], change: SettingsChange) -> list[tuple[At, Edit]]:
-    """Return the edits in the order in which to make them. A new line moves those below it, so the last is first."""
+    """Return the edits in the order in which to apply them: bottom up, because an added line shifts those below it."""
     edits: list[tuple[At, Edit]] = []
     for backend in backends:
         edits += _backend_edits(backend, _with_followers(change.named("haproxy"), backend, change))
@@ -33,7 +33,10 @@ def edits_of_backends(backends: Iterable[Section], change: SettingsChange) -> li
 def _with_followers(
     settings: Mapping[str, JsonValue], backend: Section, change: SettingsChange
 ) -> dict[str, JsonValue]:
-    """Also state the times that default to a changed one, so that they stay as they were tested."""
+    """Return ``settings`` plus the tested values of the timings that would otherwise inherit a changed value.
+
+    For example, ``fastinter`` defaults to ``inter``.
+    """
     tested, followers = HAPROXY_SECTION.of(change.after), list[str]()
     if "inter" in settings:
         followers += [name for name in ("fastinter", "downinter") if not backend.servers[0].option(name)]
@@ -56,7 +59,7 @@ def directive_text(name: str, value: JsonValue) -> str:
 
 
 def _backend_edits(backend: Section, settings: Mapping[str, JsonValue]) -> Iterator[tuple[At, Edit]]:
-    """Yield the edits of a backend's own lines. Those that add a line come last."""
+    """Yield the edits of a backend's own lines. Edits that add a line come last."""
     servers = [line for line in backend.lines if line.words[0] in _SERVER_LINES]
     if not servers or settings.get("shutdown_sessions") is False:
         raise NotEditableError

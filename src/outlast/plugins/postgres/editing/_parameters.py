@@ -12,7 +12,7 @@ STANDBY_NAMES: Final = "synchronous_standby_names"
 
 
 def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonValue]:
-    """Return the parameters that a change sets. If it changes ``sync``, the new list names ``standbys``."""
+    """Return the parameters that a change sets. If ``sync`` changes, synchronous_standby_names lists ``standbys``."""
     spec = change.after
     names = f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} ({standbys})"
     return change.parameters | (
@@ -21,6 +21,6 @@ def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str,
 
 
 def flush_steps(change: SettingsChange) -> list[str]:
-    """Turning fsync on does not flush what was written without it."""
+    """Return the manual step to flush the disks if the change turns fsync on, which does not flush earlier writes."""
     is_enabled = change.parameters.get("fsync") in (True, "on")
     return ["On every node, flush the data that was written without fsync: sync"] if is_enabled else []

@@ -25,5 +25,5 @@ class PgbouncerEditor(ConfigEditor):
         yield texts
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Reload."""
+        """Return the step that reloads every PgBouncer."""
         return [untested("Make this change for every PgBouncer, and reload it.")]

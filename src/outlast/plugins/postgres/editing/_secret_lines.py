@@ -1,4 +1,4 @@
-"""Finds the lines of a user's file that a report must not show."""
+"""Finds the lines of a user's file that may hold secrets, which a report must not show."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ _SUSPECT: Final = re.compile(
     r"|[A-Za-z0-9+/]{32}|^\W*value\b",
     re.IGNORECASE,
 )
-"""A line that may hold a secret or introduce one. Context is optional, so this errs on the side of hiding."""
+"""Matches a line that may hold a secret or introduce one. Diff context is optional, so this errs towards hiding."""
 _UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")
 _TAINT: Final = re.compile(r"\bkey\"?: *\"?node\.kubernetes\.io/[a-z-]+")
-"""The key of a toleration for one of Kubernetes's own taints."""
+"""Matches the ``key`` of a toleration for one of Kubernetes's own taints, which must not be mistaken for a secret."""
 
 
 def holds_secret(line: str) -> bool:
@@ -26,7 +26,7 @@ def holds_secret(line: str) -> bool:
 
 
 def hidden_lines(lines: Sequence[str]) -> Iterator[int]:
-    """Yield the lines that are not shown as context: suspect ones, and those that continue them."""
+    """Yield the indices of the lines to omit from diff context: possible secrets, and the lines nested below them."""
     depth: int | None = None
     for index, line in enumerate(lines):
         indent = len(line) - len(line.lstrip())

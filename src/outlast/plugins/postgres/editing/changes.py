@@ -39,7 +39,7 @@ from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 
 ATTEMPTS_MAX: Final = 8
-"""Edits that one editor may propose for one setting. Each costs an import."""
+"""The most edits that are tried for one editor and one group of settings. Verifying each edit costs an import."""
 _NO_CONTEXT: Final = (
     "The diff omits lines that may contain secrets. Apply it with patch -p1 or git apply --unidiff-zero."
 )
@@ -48,19 +48,19 @@ _MEMBERS: Final = {"nodes": "database nodes", "dcs": "DCS members, each on its o
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UserFiles:
-    """What a cluster was read from.
+    """The user's files that a cluster was read from, with the means to edit and reread them.
 
     Attributes:
-        other_specs: If the nodes may differ, the cluster with the settings of each further node. An edit must give
-            all of them the new values.
+        other_specs: If the nodes' settings may differ, one more spec for each further node. An edit must give all of
+            them the new values.
         snapshot: Every file that was read.
-        read: Reads the cluster again, with these ``KEY=VALUE`` overrides. With ``other_specs``, it returns
-            ``spec`` and all of those. Raises ConfigError.
-        overrides: The user's own.
-        editors: Those to try, in order, each with its files.
-        origins: As in ``SettingsChange``.
-        is_described: Whether it is a preset or a cluster file, so that ``--set`` changes it.
-        is_slow_to_read: Whether to check all edits at once first, and one by one only if that fails.
+        read: Reads the cluster again, with the given ``KEY=VALUE`` overrides. With ``other_specs``, it returns the
+            new ``spec`` followed by the new ``other_specs``. Raises ConfigError.
+        overrides: The user's ``--set`` options.
+        editors: The editors to try, in order, each with its files.
+        origins: The lines of the user's files that set each key's present value.
+        is_described: Whether the cluster comes from a preset or a cluster file, so that ``--set`` can change it.
+        is_slow_to_read: Whether to verify all edits at once first, and one by one only if that fails.
     """
 
     spec: ClusterSpec
@@ -77,13 +77,15 @@ class UserFiles:
         """Return a diff for each file that can take some of the settings, and steps for the others.
 
         Args:
-            settings: By key, as ``--set`` takes them. Raises ConfigError if the cluster cannot have them.
+            settings: The new values by key, as ``--set`` takes them. Raises ConfigError if the cluster cannot have
+                them.
         """
         stated = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
         after = _with_overrides(self.spec, stated)
         changed = _changed(self.spec, after, stated)
         for other in self.other_specs:
-            with contextlib.suppress(ConfigError):  # no edit will be verified then
+            # If a node cannot take the settings, no edit will pass verification.
+            with contextlib.suppress(ConfigError):
                 changed |= _changed(other, _with_overrides(other, stated), stated)
         change = SettingsChange(self.spec, after, changed, self.origins, self.snapshot)
         editing, left = self._edited(change)
@@ -106,11 +108,13 @@ class UserFiles:
             if groups:
                 yield _as_options(change.only(path for group in groups for path in group))
             return
-        # What deploys a manager knows better than the manager, which knows better than PostgreSQL and HAProxy.
+        # Prefer the steps of the deployment tool, then those of the manager, and then those of PostgreSQL and
+        # HAProxy.
         shared = [EDITORS["postgresql"], EDITORS["haproxy"]]
         own = [editor for editor, _ in self.editors if editor not in shared]
         known = [*own, *filter(None, [EDITORS.get(self.spec.system)]), *shared]
-        by_editor: dict[ConfigEditor | None, list[Path]] = {None: []}  # new members come first
+        # List first the steps that have no editor, such as adding members.
+        by_editor: dict[ConfigEditor | None, list[Path]] = {None: []}
         for group in groups:
             by_editor.setdefault(
                 next((editor for editor in known if editor.steps(change.only(group))), None), []
@@ -127,11 +131,12 @@ class UserFiles:
 
 @dataclass(slots=True)
 class _Editing:
-    """The edits so far.
+    """The edits that have been made so far for one change.
 
     Attributes:
-        done: By the index of an editor, its keys and the files that it changed.
-        checks_each: If False, the first edit of some keys is taken, and ``is_right_so_far`` must verify all.
+        done: The keys and files that each editor has changed, by the editor's index.
+        checks_each: Whether each edit is verified at once. If False, the first proposed edit is accepted, and
+            ``is_right_so_far`` must verify them all afterwards.
     """
 
     files: UserFiles
@@ -141,7 +146,7 @@ class _Editing:
     checks_each: bool = True
 
     def attempt(self, group: Sequence[Path]) -> bool:
-        """Try each editor on some keys. Return whether one gave the wanted cluster."""
+        """Try each editor on a group of keys. Return whether one of them produced an edit that was accepted."""
         for index, (editor, names) in enumerate(self.files.editors):
             with contextlib.suppress(NotEditableError, ConfigError), self.snapshot.active():
                 sources = [Source.read(name) for name in names]
@@ -165,7 +170,7 @@ class _Editing:
         return self._is_right({file: self.snapshot.content(file) or b"" for file in edited}, ())
 
     def _is_right(self, contents: Mapping[str, bytes], group: Sequence[Path]) -> bool:
-        """Return whether the files, with these contents, can be shown and differ in exactly the keys done so far."""
+        """Return whether the edits can be shown as diffs, and change exactly ``group`` and the keys already done."""
         paths = [*group, *(path for done, _ in self.done.values() for path in done)]
         files, kept = self.files, [text for text in self.files.overrides if not _overlaps(text, paths)]
         try:
@@ -221,7 +226,10 @@ def _leaves(value: JsonValue, path: Path = ()) -> Iterator[tuple[Path, JsonValue
 
 
 def _changed(before: ClusterSpec, after: ClusterSpec, stated: Sequence[str]) -> dict[Path, JsonValue]:
-    """Return the stated values that differ from the present ones. A mapping counts entry by entry."""
+    """Return the values in the overrides ``stated`` that differ from the current ones.
+
+    Mappings are compared by entry.
+    """
     old, new = dict(_leaves(to_document(before))), dict(_leaves(to_document(after)))
     changed: dict[Path, JsonValue] = {}
     for override in map(parse_override, stated):
@@ -243,17 +251,18 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
         elif "watchdog" in path[:2]:
             group = ("watchdog",)
         else:
-            # An import leaves commands out, so none can be verified.
+            # An import omits commands, so an edit of one cannot be verified. Each command therefore gets its own
+            # group.
             group = path if len(path) > 2 or str(path[-1]).endswith("_command") else path[:1]
         groups.setdefault(group, []).append(path)
     return list(groups.values())
 
 
 def _effective(spec: ClusterSpec) -> dict[Path, str]:
-    """Return a cluster's values in one spelling, with the timeouts that apply whether they are stated or not."""
+    """Return a cluster's values in normalised form, including the effective timeouts that are not set explicitly."""
     values = {path: plain_value(switch(value)) for path, value in _leaves(to_document(spec))}
-    del values["differences",]  # an edit moves their lines
-    # An import guesses the first primary from the tags, so that may move with them.
+    del values["differences",]  # an edit shifts the line numbers that they record
+    # Ignore which node is the primary: an import guesses it from the tags, so an edit of the tags may change it.
     values |= {
         ("nodes", index, "role"): "standby" for index, node in enumerate(spec.nodes) if node.role == "primary"
     }
@@ -277,7 +286,7 @@ def _as_options(change: SettingsChange) -> str:
 
 
 def _described(change: SettingsChange) -> Iterator[str]:
-    """Describe settings that no editor knows."""
+    """Yield a manual step for each setting that no editor handles."""
     for path, value in change.settings.items():
         if len(path) == 1 and path[0] in _MEMBERS:
             yield f"Run {len(getattr(change.after, str(path[0])))} {_MEMBERS[str(path[0])]}."

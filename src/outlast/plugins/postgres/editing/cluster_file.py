@@ -13,5 +13,5 @@ class ClusterFileEditor(ConfigEditor):
     """The editor of a cluster file in YAML or JSON."""
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Set each key."""
+        """Yield the file's text with each changed key set to its new value."""
         yield {source.file: with_values(source.text, change.settings) for source in sources}

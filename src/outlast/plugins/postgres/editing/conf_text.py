@@ -17,7 +17,10 @@ def with_assignments(
     origins: Mapping[str, Sequence[At]],
     kind: str = "postgresql",
 ) -> Texts:
-    """Return the files with values set: in each of them, or else in the included files that state a value now."""
+    """Return the files' texts with ``values`` set.
+
+    If an included file sets a value, every file that sets it is edited. Otherwise each of ``sources`` is edited.
+    """
     texts = {source.file: source.text for source in sources}
     for name, value in values.items():
         stating = {at.file for at in origins.get(name, ()) if at.key.lower() == name}

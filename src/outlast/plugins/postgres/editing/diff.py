@@ -21,7 +21,7 @@ CONTEXT_LINES: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class FileDiff:
-    """A diff. lacks_context: whether ``git apply`` needs ``--unidiff-zero`` for it."""
+    """The diff of one file. ``lacks_context`` is True if ``git apply`` needs ``--unidiff-zero`` to apply it."""
 
     text: str
     lacks_context: bool
@@ -69,9 +69,8 @@ def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
         first, last = hunk[0][0], hunk[-1][1]
         trail = _showable(range(last, len(old)), hidden)
         lead = _showable(range(first - 1, -1, -1), hidden)
-        if last + trail < len(
-            old
-        ):  # both programs take less context below than above for the end of the file
+        if last + trail < len(old):
+            # Both patch and git assume that a hunk with less context below than above is at the end of the file.
             lead, lacks_context = min(lead, trail), lacks_context or not trail
         text += _hunk(old, new, hunk, lead, trail)
     return FileDiff(text, lacks_context)
@@ -111,7 +110,7 @@ def _hunk(
 
 
 def _diff_name(file: str) -> str:
-    """Return the path from the working directory, or from the root for a file outside it."""
+    """Return the path relative to the working directory, or relative to the root for a file outside that directory."""
     path = Path(os.path.realpath(file))
     name = str(path.relative_to(Path.cwd() if path.is_relative_to(Path.cwd()) else path.anchor))
     if not name.isprintable():

@@ -29,11 +29,11 @@ class NotEditableError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class SettingsChange:
-    """Some settings of a cluster that change.
+    """A change to some of a cluster's settings.
 
     Attributes:
         before: The user's cluster.
-        after: The cluster with the whole remedy.
+        after: The cluster with the whole remedy applied.
         settings: The new values, by their keys in the cluster file.
         origins: The lines of the user's files that state each key's present value.
         snapshot: The user's files as they were read.
@@ -46,7 +46,7 @@ class SettingsChange:
     snapshot: FileSnapshot = field(default_factory=FileSnapshot, repr=False)
 
     def only(self, paths: Iterable[Path]) -> SettingsChange:
-        """Return the change of some of the keys."""
+        """Return this change restricted to the keys in ``paths``."""
         return replace(self, settings={path: self.settings[path] for path in paths})
 
     def below(self, *section: str | int) -> dict[Path, JsonValue]:
@@ -71,19 +71,20 @@ class SettingsChange:
 
     @property
     def is_strict(self) -> bool:
-        """Whether the new mode is stated to block commits when too few standbys are left."""
+        """Whether the new settings explicitly block commits when too few standbys are left."""
         return self.after.sync == "strict" or bool(self.after.sync_strict)
 
 
 class ConfigEditor:
     """Changes settings in one kind of file. Override what applies.
 
-    An editor need not be careful: its texts are imported again, and are used only if they give the wanted cluster. One
-    that is listed under a system's name also gives the steps for that system's running clusters.
+    An editor may propose wrong edits: its output is imported again, and is used only if that gives the wanted
+    cluster. An editor that is registered under a system's name also gives the steps for that system's running
+    clusters.
 
     Attributes:
-        formats: The names of the importers whose files it edits.
-        is_always_strict: Of a system's editor: whether its ``sync=on`` blocks commits as ``strict`` does.
+        formats: The names of the importers whose files this editor changes.
+        is_always_strict: For a system's editor, whether the system's ``sync=on`` blocks commits as ``strict`` does.
     """
 
     formats: tuple[str, ...] = ()
@@ -94,11 +95,11 @@ class ConfigEditor:
         return iter(())
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Return what makes the edited files take effect."""
+        """Return the manual steps that make the edited files take effect."""
         return ()
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Return how to make a change without a diff. Empty if it has none of this editor's settings."""
+        """Return the manual steps that make a change without a diff, or nothing if this editor handles none of it."""
         return ()
 
 
@@ -106,7 +107,7 @@ EDITORS: Final = Registry[ConfigEditor]("editors", ConfigEditor)
 
 
 def falls_back(spec: ClusterSpec) -> bool:
-    """Return whether a synchronous cluster goes on without its standbys, which PostgreSQL alone cannot do."""
+    """Return whether commits become asynchronous when no standby is left. PostgreSQL alone cannot do that."""
     manager = EDITORS.get(spec.system)
     return spec.sync == "on" and not (manager and manager.is_always_strict)
 
@@ -119,7 +120,7 @@ def conf_value(value: JsonValue) -> str:
 
 
 def plain_value(value: JsonValue) -> str:
-    """Return a value as text without quotes, with ``on`` and ``off`` for a switch."""
+    """Return a value as text without quotes, with ``on`` and ``off`` for a boolean."""
     return value if isinstance(value, str) else conf_value(value)
 
 

@@ -28,7 +28,7 @@ class HaproxyEditor(ConfigEditor):
     formats = ("haproxy",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change the backends whose servers the import took as nodes."""
+        """Yield the files with the change applied to the backends whose servers were imported as nodes."""
         if not change.named("haproxy"):
             return
         servers = {(at.file, at.line) for at in change.origins.get(("nodes",), ())}
@@ -46,11 +46,11 @@ class HaproxyEditor(ConfigEditor):
         yield texts
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Reload."""
+        """Return the step that reloads every HAProxy."""
         return [_RELOAD]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Name the directives."""
+        """Return the steps that list the directives to set in haproxy.cfg and reload HAProxy."""
         settings = change.named("haproxy")
         options = " ".join(
             option_text(name, value) for name, value in settings.items() if name in SERVER_OPTIONS

@@ -1,4 +1,4 @@
-"""Replaces a value on the lines that state it, in a file of any format: a variable of Compose, a chart's value."""
+"""Replaces a value on the lines that set it, in a file of any format, such as a Compose file or Helm values."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ _LAST_VALUE = re.compile(r"""^([^#]*?[=:]\s*["']?)[\w.]+(["']?\s*(?:#.*)?)$""")
 
 
 class LiteralEditor(ConfigEditor):
-    """The last resort, for settings of a section that the user's files state already."""
+    """The fallback editor. It changes only settings within a section, and only if the user's files already set them."""
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Replace the value at the end of each of those lines."""
+        """Replace the value at the end of each line that sets a changed key."""
         lines = {source.file: source.text.split("\n") for source in sources}
         for path, value in change.settings.items():
             if len(path) == 1 or not change.origins.get(path):
@@ -40,7 +40,10 @@ class LiteralEditor(ConfigEditor):
         yield {file: "\n".join(own) for file, own in lines.items()}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """A manager may keep settings in its own store, where a new file does not reach them."""
+        """Return the step that deploys the files, followed by the manager's steps for a running cluster.
+
+        A manager may keep its settings in its own store, where a changed file has no effect.
+        """
         manager = EDITORS.get(change.after.system)
         steps = manager.steps(change) if manager else ()
         rest = " If the running cluster keeps the old values, take the next steps." if steps else ""

@@ -35,7 +35,7 @@ class PostgresqlEditor(ConfigEditor):
     formats = ("postgresql",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change each server's file."""
+        """Yield the servers' files with the parameters changed, unless the manager's editor handles the change."""
         manager = EDITORS.get(change.after.system)
         if manager is not None and manager.steps(change):
             return
@@ -46,7 +46,7 @@ class PostgresqlEditor(ConfigEditor):
         yield with_assignments(named or mains, changed_parameters(change, self._standbys(change)), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Reload or restart."""
+        """Return the caveats, and the steps that reload or restart every server."""
         return [
             *_caveats(change, self._standbys(change)),
             untested(f"Make this change on every server, then {_activation(change)}"),
@@ -54,7 +54,7 @@ class PostgresqlEditor(ConfigEditor):
         ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Use ALTER SYSTEM."""
+        """Return the steps that make the change with ALTER SYSTEM."""
         commands = [
             f"ALTER SYSTEM SET {name} = {conf_value(v)};" for name, v in changed_parameters(change).items()
         ]
@@ -62,14 +62,15 @@ class PostgresqlEditor(ConfigEditor):
             return ()
         return [
             *_caveats(change),
-            # One step each: psql -c runs several statements in one transaction, which ALTER SYSTEM refuses.
+            # Use one step per command, because psql -c runs several statements in one transaction, which ALTER SYSTEM
+            # refuses.
             *(untested(f"On every server, run: {command}") for command in commands),
             untested(f"After changing every server, {_activation(change)}"),
             *flush_steps(change),
         ]
 
     def _standbys(self, change: SettingsChange) -> str:
-        """Return the standbys that the user's files list now, if they all agree, or else ``*``."""
+        """Return the standbys that the user's files currently list, if they all agree, or else ``*``."""
         lists: set[str] = set()
         for at in change.origins.get(("sync",), ()):
             if at.key.lower() == STANDBY_NAMES and at.line:
