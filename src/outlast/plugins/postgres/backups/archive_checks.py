@@ -30,7 +30,7 @@ async def archive(cluster: Cluster, view: ClusterView) -> list[Problem]:
         async with await cluster.connect(view.primary, timeout_s=LOOK_TIMEOUT_S) as connection:
             row = await (await connection.execute(_ARCHIVER)).fetchone()
     except (psycopg.Error, OSError, TimeoutError):
-        return []  # Another check reports this.
+        return []  # Another check reports an unreachable primary.
     if row is None:
         return []
     archived, failed, failing = row

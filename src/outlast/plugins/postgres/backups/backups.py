@@ -78,7 +78,7 @@ class Restoration:
 
 
 async def back_up(cluster: Cluster, kind: Kind, progress: Progress) -> Backup:
-    """Back the primary up. Raises UnavailableError without backup=on, ClusterError when it fails."""
+    """Back up the primary. Raises UnavailableError without ``backup=on``, and ClusterError if the backup fails."""
     _check(cluster)
     with one_operator(cluster):
         server = await primary_server(cluster)
@@ -292,9 +292,8 @@ async def _new_host(cluster: Cluster, name: str | None) -> Host:
     except ValidationError as error:
         raise ConfigError(error.errors()[0]["msg"].removeprefix("Value error, "), key=wanted[:80]) from error
     host = await lab.add_host(wanted, address)
-    await host.put(
-        RESTORED_MARK, b"{}"
-    )  # This lets remove-node recognize the host even if this process dies.
+    # The mark lets remove-node recognize the host even if this process dies.
+    await host.put(RESTORED_MARK, b"{}")
     await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
     return host
 
