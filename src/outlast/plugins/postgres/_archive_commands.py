@@ -1,4 +1,4 @@
-"""What the text of an archive_command shows. The review and the probe of the archiver must agree on it."""
+"""Recognises an ``archive_command`` that stores nothing. The review rules and the archiver probe share this test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The section ``endpoint``: one name for the primary, as a managed database has."""
+"""The ``endpoint`` section of a cluster file: a single host name for the primary, as a managed database provides."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.config.sections import ClusterSection, settings_class
 
 @settings_class
 class EndpointSpec:
-    """How the name follows a promotion."""
+    """Settings for how soon the primary's host name resolves to the new primary after a promotion."""
 
     stale_for: DurationS | None = Field(
         default=None,
@@ -31,7 +31,7 @@ class EndpointSpec:
 
     @property
     def description(self) -> str:
-        """What the lab does, for a report."""
+        """A phrase for the report that describes how the lab imitates a managed database."""
         stale = f"stays stale for {self.stale_s:g} s after a promotion"
         return f"the lab imitates a managed database, whose one name {stale}"
 

@@ -29,11 +29,11 @@ _FOLLOWS: Final = ("streaming", "secondary")
 """The states of a healthy standby: "streaming" in PostgreSQL and Patroni, and "secondary" in pg_auto_failover."""
 
 _NOT_KNOWN: Final = ("", "unknown", "not known")
-"""The states that a standby has when its manager or its primary could not be reached."""
+"""The states reported for a standby when its manager or its primary could not be reached."""
 
 
 def check_postgres() -> list[Diagnosis]:
-    """Return the installed versions of PostgreSQL."""
+    """Return a diagnosis for each installed PostgreSQL, or one failed diagnosis if none is installed."""
     diagnoses = [
         Diagnosis("postgresql", CheckState.OK, f"{install.version} ({install.source}, {install.bin_dir})")
         for install in installed()

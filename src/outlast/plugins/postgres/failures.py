@@ -34,9 +34,9 @@ from outlast.systems.registry import system
 from outlast.units import parse_duration_s
 
 BLIP_S: Final = (1, 5)
-"""The shortest and the longest network interruption that a cluster is expected to tolerate."""
+"""The lower and upper bound, in seconds, for the brief network outage that a cluster is expected to tolerate."""
 PROXIES: Final = ("pgbouncer", "haproxy")
-"""The routes that clients take if the cluster has their services, the outermost first."""
+"""The proxy routes, outermost first. By default, clients use the first one whose services the cluster has."""
 CLIENTS: Final = 2
 _STALL_MAX_S: Final = 300
 _WITH_ANY_MANAGER: Final = ("connections-exhausted", "failover-at-wal-rate")
@@ -62,18 +62,18 @@ _NEVER_TESTED: Final = (
 
 
 class FailureCatalog:
-    """The failures to test on one cluster. A manager's subclass adds its own, and defines what its timeouts tolerate.
+    """The failures to test on one cluster. Each manager's subclass adds its specific failures.
 
     Args:
         spec: The user's cluster.
-        mode: How its commits wait for standbys.
+        mode: How the cluster's commits wait for standbys.
 
     Attributes:
         restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
         recovery_s: How long a node may take to rejoin once its fault is healed.
-        own_route: The route through the manager itself, if it has one.
+        own_route: The client route that the manager itself provides, or None.
         loop_s: The period of the manager's loop, or 0 if faults cannot be timed relative to that loop.
-        move: The action that makes a chosen standby the primary.
+        move: The name of the timeline action that makes a chosen standby the primary.
     """
 
     restarts_postgres = False
@@ -106,7 +106,7 @@ class FailureCatalog:
         return self._stall_range_s()[0]
 
     def _stall_range_s(self) -> tuple[float, float]:
-        """Return the longest stall of the primary that is always tolerated, and the longest that may be."""
+        """Return the longest primary stall that is always tolerated, and the longest that is sometimes tolerated."""
         knob = system(self.spec.system).knob
         return knob.rule_s(self.spec) if knob else (0, 0)
 
@@ -119,7 +119,10 @@ class FailureCatalog:
         return [node.name for node in self.standbys if node.role != "read-only" and node.priority != 0]
 
     def partition_heal(self) -> float | str:
-        """Return how long to partition the primary: beyond the failover, so that clients can write to both sides."""
+        """Return how long to partition the primary.
+
+        The partition outlasts the failover, so that clients can write to both the old and the new primary.
+        """
         return self.failover_s + 3
 
     def dangerous(self) -> Iterator[FailureMode]:
@@ -145,7 +148,7 @@ class FailureCatalog:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
     def _supports(self, name: str) -> bool:
-        """Return whether a failure of ``_failures.selection`` is known to be judged rightly with this manager."""
+        """Return whether a failure from ``_failures.selection`` is known to get a correct verdict with this manager."""
         return name in _WITH_ANY_MANAGER
 
     def _cuts_standby_link(self) -> bool:
@@ -246,7 +249,7 @@ class FailureCatalog:
     def power_off(self) -> FailureMode:
         """Return a power failure of the primary.
 
-        No client is pinned, so it measures the downtime of the user's route.
+        No client is pinned, so the test measures the downtime of the user's route.
         """
         lost = step("host_power_off", "primary", "after_failover")
         return self.replaced("primary-power-off", "The primary loses power", lost)
@@ -260,13 +263,14 @@ class FailureCatalog:
         if not self.restarts_postgres:
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
         # Both a restart and a failover are correct. The workload continues until writes succeed again.
-        watch_s = BRIEF_S if self.loop_s else 3 * BRIEF_S  # a monitor may still fail over after the restart
+        # Watch longer, because a monitor may still fail over after the restart.
+        watch_s = BRIEF_S if self.loop_s else 3 * BRIEF_S
         return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + watch_s, {})
 
     def _standby_lost(self) -> FailureMode:
         is_awaited = self.mode.waits and not self.mode.is_quorum
         stalls = self.standby_loss_stalls() and not self.mode.blocks_without(1)
-        # Unless the manager replaces it, only wal_sender_timeout ends the wait for that standby.
+        # Unless the manager replaces a lost synchronous standby, commits wait for it until wal_sender_timeout.
         away_s = max(self.failover_s, self.sender_timeout_s() + 3 if is_awaited and not self.loop_s else 0)
         if not stalls:
             away_s = self._standby_away_s()
@@ -280,7 +284,10 @@ class FailureCatalog:
         return replace(failure, needs_manual_recovery=self.blocked_commits())
 
     def _standby_away_s(self) -> float:
-        """Return for how long a standby that no commit waits for must be away, for any outage to have begun."""
+        """Return how long to keep a standby down if commits do not wait for it.
+
+        The time must be long enough for any outage that the loss causes to begin.
+        """
         return BRIEF_S
 
     def _fence_delay_s(self) -> float:
@@ -304,7 +311,7 @@ class FailureCatalog:
         return self.route in (*PROXIES, "pgpool")
 
     def _without_timeouts(self) -> Iterator[FailureMode]:
-        """Yield a failure in which clients have no timeouts, and so wait until the proxy closes their connections.
+        """Yield a failure in which clients have no timeouts, so they hang until the proxy disconnects them.
 
         The primary stays off, because a reboot would close the connections too.
         """
@@ -337,8 +344,12 @@ class FailureCatalog:
             yield replace(failure, needs_failover=True, needs_manual_recovery=self.blocked_commits())
 
     def _dcs_host_lost(self, host: str) -> FailureMode:
-        """Return the loss of a host that runs only the DCS, for long enough that a primary would demote itself."""
-        if len(self.spec.dcs) == 2:  # failsafe_mode would hide that the second member adds no redundancy
+        """Return a failure in which a dedicated DCS host loses power for longer than a primary can do without the DCS.
+
+        If the DCS has only two members, the primary loses power too.
+        """
+        # The primary fails too, or failsafe_mode would hide that a second DCS member adds no redundancy.
+        if len(self.spec.dcs) == 2:
             return self.replaced(
                 "dcs-host-power-off",
                 "One of the two DCS hosts is down when the primary loses power",
@@ -349,10 +360,10 @@ class FailureCatalog:
         return self.survived("dcs-host-power-off", "A host of the DCS loses power", lost, outage_s=4)
 
     def _switchover(self) -> FailureMode:
-        """Return switchovers to each candidate and back.
+        """Return a test that switches over to each candidate in turn, and then back to the first primary.
 
-        This reveals a misconfiguration on any single node, because each must become the primary, be replicated
-        from, and be routed to.
+        This reveals a misconfiguration on any single node, because each node in turn must become the primary, feed
+        the standbys and receive the clients.
         """
         moves: list[JsonValue] = [
             {"at": START_S + place * BRIEF_S, "action": self.move, "on": "primary", "params": {"to": name}}
@@ -379,7 +390,7 @@ class FailureCatalog:
         return replace(blip, is_brief=True)
 
     def reader_blocks_promotion(self, candidate: str) -> FailureMode:
-        """Return the loss of the primary while a query on the only candidate holds up its replay."""
+        """Return a failure in which the primary loses power while a query blocks replay on the only candidate."""
         held_s = self.failover_s + 3
         return self.weakness(
             self.replaced(
@@ -391,7 +402,7 @@ class FailureCatalog:
         )
 
     def _takeover_s(self) -> float:
-        """Return how long a node needs to replace a lost primary. Unlike ``failover_s``, it leaves out the route."""
+        """Return how long a node needs to replace a lost primary. Unlike ``failover_s``, this excludes proxy delays."""
         lease_s = self._circumstances.lease_s
         return lease_s + self.loop_s + 3 if self.loop_s else self.failover_s
 
@@ -437,7 +448,10 @@ class FailureCatalog:
         return replace(failure, tolerated=True)
 
     def _in_turn(self, name: str, title: str, steps: list[Step]) -> FailureMode:
-        """Return deliberate stops, each of which waits until the cluster is healthy again."""
+        """Return a failure made of planned stops.
+
+        Each stop waits until the cluster is healthy after the previous one.
+        """
         timeline: list[JsonValue] = []
         at_s = float(START_S)
         for stop in steps:
@@ -460,10 +474,11 @@ class FailureCatalog:
         checks: Mapping[str, JsonValue],
         **options: JsonValue,
     ) -> FailureMode:
-        """Return a failure that must not lose any write.
+        """Build a failure whose drill checks for lost writes and split brain, in addition to ``checks``.
 
         Args:
-            options: The workload's ``pinned``, ``rate``, ``timeouts`` and ``wal_bytes``, and any other keys of a drill.
+            options: The workload's ``pinned``, ``rate``, ``timeouts`` and ``wal_bytes``, and any other keys of a
+                drill.
         """
         clients: Step = {"follow": CLIENTS, "pinned": options.pop("pinned", False)}
         load: Step = {"clients": clients, "rate": options.pop("rate", RATE_PER_S)}
@@ -484,7 +499,7 @@ class FailureCatalog:
         return FailureMode(drill=stored_drill(document, f"failure {name}"))
 
     def _end_s(self, steps: tuple[Step, ...]) -> float:
-        """Return when the last fault is healed at the latest."""
+        """Return the latest time, in seconds from the start of the drill, by which all of ``steps`` are healed."""
         return max(
             float(str(entry["at"]))
             + (entry["heal"] if isinstance(entry["heal"], int | float) else self.failover_s)

@@ -26,11 +26,11 @@ from outlast.systems.registry import system
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
-"""The causes that mean that an old primary kept running."""
+"""The IDs of the causes which show that an old primary kept running without being fenced."""
 
 
 def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
-    """Return a cluster with a remedy's settings. Raises ConfigError."""
+    """Return a copy of ``spec`` with a remedy's settings applied. Raises ConfigError."""
     document = parse_document(json.dumps(to_document(spec)), file="remedy", suffix=".json")
     overrides = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
     return validate(
@@ -39,18 +39,18 @@ def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterS
 
 
 def together(*remedies: Remedy) -> Remedy:
-    """Return several remedies as one."""
+    """Combine several remedies into one, with the settings and costs of all of them."""
     settings = {key: value for remedy in remedies for key, value in remedy.settings.items()}
     return Remedy(settings, " ".join(remedy.cost for remedy in remedies))
 
 
 class RemedyCatalog:
-    """The remedies for one finding. A manager's subclass adds its own settings.
+    """The remedies for one finding. Each manager's subclass adds remedies for its specific settings.
 
     Args:
         spec: The user's cluster.
-        mode: How its commits wait for standbys.
-        symptom: What was found.
+        mode: How the cluster's commits wait for standbys.
+        symptom: The problem that the assessment observed.
     """
 
     def __init__(self, spec: ClusterSpec, mode: ReplicationMode, symptom: ObservedSymptom) -> None:
@@ -61,7 +61,7 @@ class RemedyCatalog:
     def remedies(self) -> tuple[Remedy, ...]:
         """Return the remedies that change a setting and are valid for the cluster, the most promising first."""
         if self.symptom.kind in (FindingKind.FEATURE_LOST, FindingKind.PROGRAM_ERROR):
-            return ()  # the finding has its own advice
+            return ()  # these findings come with their own advice
         candidates = {
             FindingKind.LOST_WRITES: self.for_lost_writes,
             FindingKind.TWO_WRITERS: self.for_two_writers,
@@ -71,15 +71,14 @@ class RemedyCatalog:
             FindingKind.NEEDLESS_FAILOVER: self.for_needless_failover,
         }[self.symptom.kind]
         is_about_data = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
-        if (
-            self.symptom._is_untestable and not is_about_data
-        ):  # the others include guesses, for a run to reject
+        if self.symptom._is_untestable and not is_about_data:
+            # No run can test the remedies, so drop the guesses and keep only those that address an identified cause.
             return tuple(self._legal(filter(self._treats_cause, candidates())))
         return tuple(self._legal(candidates()))
 
     def _treats_cause(self, remedy: Remedy) -> bool:
-        """Return whether a remedy changes a setting that the rule of an identified cause names."""
-        from outlast.run.cause_rules import rules_of  # here: it loads the checkers
+        """Return whether a remedy changes a setting that is listed in the rule for one of the identified causes."""
+        from outlast.run.cause_rules import rules_of  # imported late, because it loads the checkers
 
         rules = (rule for rule in rules_of(self.spec.system) if rule.id in self.symptom.causes)
         names = {key.rpartition(".")[2] for key in remedy.settings}
@@ -97,7 +96,11 @@ class RemedyCatalog:
                 yield remedy
 
     def _adds_refusal(self, changed: ClusterSpec) -> bool:
-        """Files that run as written may have a setting that a cluster file cannot. That is not the remedy's fault."""
+        """Return whether a lab would reject the changed cluster for a new reason.
+
+        The user's unmodified files may already have a setting that a cluster file cannot have. Such a rejection is
+        not caused by the remedy, so it is ignored.
+        """
         refusal = spec_refusal(changed)
         return refusal is not None and refusal != spec_refusal(self.spec)
 
@@ -142,13 +145,13 @@ class RemedyCatalog:
         return ""
 
     def _without_waiting(self) -> str:
-        """Return the other way to keep writing while a node is down, with its cost."""
+        """Return advice on how to keep writing while a node is down without adding a node, and what that costs."""
         if self.mode.fewest > 1:
             return "Or wait for one standby fewer, which leaves fewer copies of each commit."
         return "Or let commits go on without a standby, but a failover can then lose them."
 
     def intended_wait(self) -> str:
-        """Return why blocked commits are intended, if the mode is strict and no standby was reachable, or else ""."""
+        """Return an explanation if commits blocked by design (strict mode with no reachable standby), or else ""."""
         timeline = self.symptom.drill.timeline
         is_cut_off = bool(timeline) and all(map(self._cuts_off_standbys, timeline))
         is_blocked = is_cut_off and self.mode.blocks_without(self.mode.standbys)
@@ -227,20 +230,22 @@ class RemedyCatalog:
         if self.is_caused_by("no-eligible-standby"):
             return  # no timeout makes a standby eligible
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
-            yield from self.fences()  # clients stayed on the old primary, however fast the failover was
+            # Clients stayed on the old primary, so a faster failover alone cannot help.
+            yield from self.fences()
         yield from self.unblocked_replay()
         keeps_primary = self.hits_standby() and not self.is_caused_by("proxy-", "pooler-")
         route = [] if keeps_primary else list(self.faster_route())
-        if any(load.timeouts for load in self.symptom.drill.workloads()):  # only the proxy can end their wait
+        # A client with no timeouts hangs until the proxy closes its connection.
+        if any(load.timeouts for load in self.symptom.drill.workloads()):
             yield from (remedy for remedy in route if "haproxy.shutdown_sessions" in remedy.settings)
             if (self.symptom.outage_s or math.inf) > self.symptom.drill.duration_s - START_S:
-                return  # they hung for longer than any failover takes
+                return  # the clients hung for longer than any failover takes
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
         speedups = self.faster_standby_loss() if self.hits_standby() else timeouts
         for faster in speedups:
-            # target_s() assumes fast checks.
+            # target_s() assumes fast HAProxy checks, so do not offer shorter timeouts alone if the checks are slow.
             if not any("haproxy.inter" in remedy.settings for remedy in route):
                 yield faster
             if route:
@@ -278,7 +283,7 @@ class RemedyCatalog:
         yield from ()
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield the longest timeouts that meet the RTO."""
+        """Yield remedies that shorten the manager's timeouts just enough to meet the RTO."""
         yield from ()
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
@@ -292,7 +297,7 @@ class RemedyCatalog:
         yield from self.shorter_sender_timeout()
 
     def sync_on(self) -> Remedy:
-        """Return the change to synchronous replication."""
+        """Return the remedy that turns synchronous replication on."""
         return Remedy(
             {"sync": "on"},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause until the primary "
@@ -300,7 +305,7 @@ class RemedyCatalog:
         )
 
     def more_sync_standbys(self) -> Remedy:
-        """Return the change to one more synchronous standby."""
+        """Return the remedy that makes commits wait for one more synchronous standby."""
         count = self.mode.count + 1
         return Remedy(
             {"sync_standbys": count},
@@ -308,13 +313,13 @@ class RemedyCatalog:
         )
 
     def parameter(self, name: str, value: str, cost: str) -> Remedy:
-        """Return a change of postgresql.conf."""
+        """Return a remedy that sets one postgresql.conf parameter."""
         return Remedy({f"postgresql.parameters.{name}": value}, cost)
 
     # Helpers that the remedies share
 
     def _blocked_writes(self) -> str:
-        """Return the cost of commits that insist on a standby."""
+        """Return a sentence that explains the cost of strict mode, in which commits always wait for a standby."""
         if self.mode.standbys == 1:
             return "With only one standby, losing either node stops writes until it is back."
         return "Writes stop when no standby is available."
@@ -375,7 +380,7 @@ class RemedyCatalog:
         )
 
     def _amount(self, name: str, default: str, unit: str) -> float:
-        """Return a parameter in bytes or milliseconds. ``unit`` applies if the value has none."""
+        """Return a parameter's value in bytes or milliseconds. ``unit`` is assumed if the value has no unit."""
         value = self.mode.parameters.get(name, default)
         amount = normalized_value(value + unit if value[-1:].isdigit() else value)
         return amount if isinstance(amount, float) else math.inf
@@ -386,7 +391,7 @@ class RemedyCatalog:
         return self.spec.checksums or hints in ("on", "true", "yes", "1")
 
     def log_hints(self) -> Remedy:
-        """Return the change that pg_rewind needs on a cluster without checksums."""
+        """Return the remedy that turns on ``wal_log_hints``, which pg_rewind needs on a cluster without checksums."""
         return self.parameter(
             "wal_log_hints",
             "on",
@@ -422,7 +427,10 @@ class RemedyCatalog:
         return (self.spec.client_route if route == "entry" else route) in PROXIES
 
     def target_s(self) -> float | None:
-        """Return how long the manager may take, so that clients are back within the RTO. None without an RTO."""
+        """Return how many seconds the manager's failover may take for clients to recover within the RTO.
+
+        The result is None if no RTO is set.
+        """
         if self.symptom.rto_s is None:
             return None
         is_proxied = self._is_proxied()
@@ -431,7 +439,7 @@ class RemedyCatalog:
     # Queries about the drill and its result
 
     def is_caused_by(self, *prefixes: str) -> bool:
-        """Return whether the report names a cause whose rule in ``causes.yaml`` starts with one of these."""
+        """Return whether the ID of an identified cause (see ``causes.yaml``) starts with one of ``prefixes``."""
         return any(cause.startswith(prefixes) for cause in self.symptom.causes)
 
     def faults(self) -> Iterator[TimelineEntry]:

@@ -18,11 +18,11 @@ class ReplicationMode:
 
     Attributes:
         is_synchronous: Whether the primary names synchronous standbys.
-        is_quorum: Whether any of them may confirm a commit.
+        is_quorum: Whether any of the listed standbys may confirm a commit (quorum commit).
         is_strict: Whether commits block when fewer than ``fewest`` standbys are left.
-        count: How many standbys confirm a commit.
-        fewest: How far the manager lowers that number when standbys are lost.
-        standbys: How many standbys may confirm a commit.
+        count: How many standbys must confirm a commit.
+        fewest: The minimum to which the manager lowers ``count`` when standbys are lost.
+        standbys: How many standbys are eligible to confirm commits.
         parameters: The primary's postgresql.conf.
     """
 
@@ -50,12 +50,15 @@ class ReplicationMode:
         return self.is_synchronous and self.commit_waits and self.standbys > 0
 
     def blocks_without(self, lost: int) -> bool:
-        """Return whether commits block for as long as this many nodes are away."""
+        """Return whether commits stay blocked for as long as ``lost`` nodes are down."""
         return self.waits and self.is_strict and self.standbys - lost < self.fewest
 
 
 def stated_mode(spec: ClusterSpec) -> ReplicationMode:
-    """Return the mode that ``sync`` states: with ``on``, commits stop waiting when no standby is left."""
+    """Return the replication mode that the cluster's ``sync`` setting configures.
+
+    With ``sync=on``, commits stop waiting when no standby is left.
+    """
     standbys = sum(node.role == "standby" for node in spec.nodes)
     return ReplicationMode(
         is_synchronous=spec.sync != "off",

@@ -56,6 +56,6 @@ PGBOUNCER_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSecti
 
 
 def with_parameters(spec: ClusterSpec, parameters: Mapping[str, Parameter]) -> ClusterSpec:
-    """Return a cluster whose servers also have these postgresql.conf parameters. They replace earlier values."""
+    """Return a copy of ``spec`` with these postgresql.conf parameters added. They override existing values."""
     servers = POSTGRESQL.of(spec)
     return POSTGRESQL.replace(spec, replace(servers, parameters={**servers.parameters, **parameters}))

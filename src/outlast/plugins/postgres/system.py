@@ -67,7 +67,7 @@ class PostgresSystem(System[ClusterT]):
     remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
     replication_mode = on_demand(".replication_mode:stated_mode")
     _deployed_cluster: type[DeployedCluster] = on_demand("._deployed.cluster:DeployedCluster")
-    """The class that states the settings of files that run as written for these catalogs."""
+    """The class that converts the user's unmodified files into cluster specs for the failure and remedy catalogs."""
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
@@ -86,7 +86,7 @@ class PostgresSystem(System[ClusterT]):
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
         spec = with_extensions(spec, places := check_data(spec))
         if spec.backup and EXTENSIONS.of(spec) and self.is_installed(spec):
-            # pgBackRest decides which version must have the extensions.
+            # Pick the version first: pgBackRest limits the choice, and the extensions are needed for that version.
             spec = replace(spec, version=backup.with_archive(spec, folder).version)
         provided = spec if self.needs_extension else await provide_postgres(spec, progress)
         prepared = backup.with_archive(provided, folder)
@@ -101,20 +101,20 @@ class PostgresSystem(System[ClusterT]):
         return self.needs_extension
 
     def server_build(self, spec: ClusterSpec) -> str:
-        """Return ``postgres``."""
+        """Return the name of the build that provides the servers, which is ``postgres``."""
         return POSTGRES
 
     def shared_folders(self, spec: ClusterSpec) -> tuple[str, ...]:
-        """Return the backup repository, with ``backup=on``."""
+        """Return the directory of the backup repository if ``backup=on``, or else nothing."""
         return (backup.FOLDER,) if spec.backup else ()
 
     def volumes(self, spec: ClusterSpec, node: str) -> Mapping[str, str]:
-        """Return the disk for pg_wal, with ``wal_disks=on``."""
+        """Return the node's separate volume for pg_wal if ``wal_disks=on``, or else nothing."""
         return {"wal": volume_name(node)} if spec.wal_disks else {}
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Create the backup repository and load the dataset."""
-        lab_build(cluster.lab)  # Cache it now, so that psql starts quickly.
+        lab_build(cluster.lab)  # Cache the build now, so that psql starts quickly.
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
 
@@ -122,7 +122,7 @@ class PostgresSystem(System[ClusterT]):
         await load_data(cluster, progress)
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
-        """Also count ``synchronous_standby_names`` that the user has set."""
+        """Return whether commits may wait for a standby, which includes a user-set ``synchronous_standby_names``."""
         return (
             super().may_be_synchronous(spec) or "synchronous_standby_names" in POSTGRESQL.of(spec).parameters
         )
@@ -132,7 +132,10 @@ class PostgresSystem(System[ClusterT]):
         return {}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the real programs' defaults where a lab's differ. An import sets them unless a file states the key."""
+        """Return the real programs' defaults for the keys where a lab uses a different default.
+
+        An import applies these defaults unless one of the user's files sets the key.
+        """
         reason = "PostgreSQL's default"
         return {
             ("postgresql", "parameters", "wal_retrieve_retry_interval"): ("5s", reason),
@@ -145,7 +148,8 @@ class PostgresSystem(System[ClusterT]):
 
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
         """Return the objects, contents and settings that the servers have now."""
-        from outlast.plugins.postgres.servers.baseline import take_baseline  # Only a reused lab needs it.
+        # Imported late: only a reused lab needs it.
+        from outlast.plugins.postgres.servers.baseline import take_baseline
 
         return await take_baseline(cluster)
 
@@ -174,19 +178,20 @@ class PostgresSystem(System[ClusterT]):
         return postgres_of(spec)
 
     def log_rules(self) -> list[Path]:
-        """Return the files of log rules in the order to try them: the proxies', the manager's, then PostgreSQL's."""
+        """Return the log rule files in the order in which to try them: proxy rules, manager rules, PostgreSQL rules."""
         here = Path(__file__).parent
         return [here / "routes/causes.yaml", *super().log_rules(), here / "servers/causes.yaml"]
 
     def rendered_settings(self, spec: ClusterSpec) -> Sequence[RenderedSettings]:
         """Return the settings of the manager, its servers and pgBackRest."""
-        from outlast.plugins.postgres.servers.defaults import rendered_backup  # Only a run needs it.
+        # Imported late: only a run needs it.
+        from outlast.plugins.postgres.servers.defaults import rendered_backup
 
         major = int(re.split(r"\D", self.installed_versions(spec).get(RAN, "0"))[0])
         return [*self.rendered_programs(spec, major), *([rendered_backup(spec)] if spec.backup else [])]
 
     def rendered_programs(self, spec: ClusterSpec, major: int) -> Sequence[RenderedSettings]:
-        """Return the settings of the manager and its servers, which run this major version."""
+        """Return the rendered settings of the manager and its servers, for PostgreSQL version ``major``."""
         return ()
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:

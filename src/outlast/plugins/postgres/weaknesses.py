@@ -7,7 +7,7 @@ from typing import Final
 from outlast.systems.weaknesses import Expected, Weakness
 
 LONG_FORK: Final = ("long-fork", "G-nonadjacent", "G-nonadjacent-realtime", "G-single-realtime")
-"""The anomaly names under which the checkers report a long fork."""
+"""The anomaly names under which the checkers report a long fork (two writes seen in opposite orders)."""
 
 SERVER_WEAKNESSES: Final = (
     Weakness(
