@@ -19,11 +19,11 @@ from outlast.history._lab_differences import (
 
 DIFFERENCES_CHECK: Final = "differences"
 _SERVER_SYMPTOMS: Final = ("lost-writes", "two-writers", "failover", "node-behind", "restore")
-"""What the servers and their manager decide, whichever way the clients take."""
+"""The symptoms that depend only on the servers and their manager, so a different client route cannot cause them."""
 
 
 def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
-    """Return a finding about the decisive differences in a cluster document, or an empty list if there are none."""
+    """Return a finding if the lab differs from the user's files in a way that can change a verdict, or else []."""
     differences = differences_in(cluster)
     if not (summary := decisive_summary(differences)):
         return []
@@ -49,7 +49,7 @@ def unless_lacking(finding: Finding, cluster: Mapping[str, object], gap: object)
 
 
 def unless_replaced(finding: Finding, cluster: Mapping[str, object]) -> Finding:
-    """Turn a failure into ``unknown`` if a part that the translation replaced can cause it.
+    """Turn a failure into ``unknown`` if its cause may be a component that the lab replaced with a stand-in.
 
     The failure stands if the user accepted the differences.
     """

@@ -1,4 +1,7 @@
-"""Finds failures that explicit refusals cause by themselves. Load delays an answer, but does not refuse a login."""
+"""Finds failed checks that the server's refusals alone explain, so that overload is not blamed for them.
+
+An overloaded machine delays an answer, but does not refuse a login.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ and 08P01, which PgBouncer also uses for its timeouts.
 
 
 def refusal_reason(finding: Finding, history: History) -> str:
-    """Return why refusals alone violate the limit of a failed finding about availability, or ""."""
+    """Return a clause that describes the server's refusals if they alone violate the finding's limit, or else ""."""
     check, limit = definition_of(finding.name), finding.limit
     if check.symptom != "outage" and check.slowed is not Slowed.SHARE:
         return ""
@@ -35,7 +38,8 @@ def refusal_reason(finding: Finding, history: History) -> str:
         return f"the server refused clients for {refused_s:.1f} s" if refused_s > limit else ""
     ops = history.ops
     counted = without_probes(ops, ops.invoke_ns >= history.start_ns)
-    if finding.name != "availability":  # the others count only the operations between faults
+    # The other checks count only the operations between faults.
+    if finding.name != "availability":
         counted &= outside(ops.invoke_ns, fault_windows(history))
     refused = int(np.count_nonzero(counted & (_refused_ops(history) | _locked_out_ops(history))))
     allowed = limit if check.slowed is Slowed.ERRORS else (1 - limit) * int(counted.sum())

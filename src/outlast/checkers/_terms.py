@@ -9,7 +9,7 @@ CONCURRENT: Final = "concurrent"
 """The key in the evidence details for whether two nodes' writes overlapped in time. Older releases did not set it."""
 
 Obstacle = Literal["overload", "no-final-read", "steps-left-out"]
-"""What hindered a check."""
+"""Why a check could not be completed reliably: an overloaded machine, no final read, or skipped drill steps."""
 
 
 def split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]) -> str:
@@ -24,5 +24,5 @@ def split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]
 
 
 def losses_by_path(lost: float, direct: float) -> str:
-    """Return a phrase that divides the lost writes into those of the route and those of direct connections."""
+    """Return a phrase that counts the lost writes sent through the route and those sent over direct connections."""
     return f"{lost - direct:,} through the route, {direct:,} on Outlast's direct connections to the nodes"

@@ -58,10 +58,10 @@ class Finding:
         anomalies: The count of each anomaly that was found.
         evidence: A limited number of cases, the worst first.
         consistency: The requested isolation level, or "".
-        cause: Why the check did not pass. Only runs of a cluster have one.
+        cause: Why the check did not pass. Only findings from a run against a cluster have a cause.
         judged: False if the figure deliberately has no limit. The verdict is then ``pass``.
-        omitted: How many cases the evidence leaves out, or None if the anomaly counts show that.
-        obstacle: What hindered the check, if that was an overloaded machine or the lack of a final read.
+        omitted: How many cases the evidence leaves out, or None to derive that number from ``anomalies``.
+        obstacle: What hindered the check, such as an overloaded machine or a missing final read, or None.
     """
 
     name: str

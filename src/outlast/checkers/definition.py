@@ -46,13 +46,14 @@ class LimitDefinition:
         about: A one-line description of what is limited.
         default: The limit to use if the drill sets none.
         at_least: Whether the limit is a minimum instead of a maximum.
-        adds_up: Whether it limits the sum over a drill's workloads. Otherwise it must hold for each workload.
+        adds_up: Whether the limit applies to the sum over a drill's workloads. Otherwise the limit must hold for
+            each workload.
         of_writers: Whether a read-only workload is exempt when another workload writes.
-        whole_run: Whether it is measured over the full duration, which rules out ``until: recovered``.
+        whole_run: Whether the figure is measured over the full duration, which rules out ``until: recovered``.
         includes_detection: Whether the figure includes the time to detect a dead node, which fast-forward
             skips.
-        needs_servers: True if it applies only to database servers, False if it applies only to members of a
-            consensus group, and None if it applies to both.
+        needs_servers: True if the limit applies only to database servers, False if it applies only to members of
+            a consensus group, and None if it applies to both.
         rank: The sort order in listings, lowest first.
         zero_means_none: Whether a minimum of 0 forbids the event, instead of allowing any number.
     """
@@ -109,7 +110,8 @@ class Per(Enum):
     WORKLOAD = auto()
     """The check runs for each workload that lists it in ``checkers``.
 
-    If the drill sets its limit, the check also runs for each workload that its ``suits`` function accepts.
+    If the drill sets the check's limit, the check also runs for each workload that the check's ``suits`` function
+    accepts.
     """
 
 
@@ -120,25 +122,25 @@ class Slowed(Enum):
     """
 
     NEVER = auto()
-    """Overload has no effect. For example, it cannot cause data loss or split brain."""
+    """Overload cannot make the check fail. For example, overload cannot cause data loss or split brain."""
     TIMERS = auto()
-    """A duration that consists mostly of timeouts, such as an outage."""
+    """The check measures a duration that consists mostly of timeouts, such as an outage."""
     WORK = auto()
-    """A duration that consists mostly of work, such as WAL replay."""
+    """The check measures a duration that consists mostly of work, such as WAL replay."""
     RATE = auto()
-    """Operations per second."""
+    """The check measures operations per second."""
     SHARE = auto()
-    """The fraction of operations that succeeded."""
+    """The check measures the fraction of operations that succeeded."""
     ERRORS = auto()
-    """The number of operations that failed."""
+    """The check counts the operations that failed."""
     EVENTS = auto()
-    """An event that a single delay can cause, such as a promotion.
+    """The check detects an event that a single delay can cause, such as a promotion.
 
     Overload can explain such a failure only if the check is ``awaited`` or its symptom is a failover. For
     other events, there is nothing to compare the measured delays with.
     """
     WAITS = auto()
-    """Steps that Outlast waits for, with timeouts that it extends on a slow machine."""
+    """The check covers steps that Outlast waits for. Outlast extends their timeouts on a slow machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,21 +148,21 @@ class CheckDefinition:
     """The declaration of one check.
 
     Attributes:
-        name: Its name in the plugin's ``checks`` and in a workload's ``checkers``.
-        make: Creates its checker. It is None for a finding that the run produces itself.
-        limit: The key under a drill's ``checks`` that it enforces.
+        name: The check's name in the plugin's ``checks`` and in a workload's ``checkers``.
+        make: The function that creates the checker, or None for a finding that the run produces itself.
+        limit: The key under a drill's ``checks`` that the check enforces.
         suits: Returns whether setting the limit enables the check for a workload that does not list it.
-        own_ops: Whether it reads only its own workload's operations, so that other workloads can share the
+        own_ops: Whether the check reads only its own workload's operations, so that other workloads can share the
             drill.
-        finding: The name of its checker's findings, if that differs from ``name``.
-        title: The heading of its finding in the HTML report.
-        slowed: How overload can make it fail. A failure that the measured delays explain is ``invalid``.
-        awaited: Whether it fails without a measured value when a node has not recovered in time.
+        finding: The name of the checker's findings, if that differs from ``name``.
+        title: The heading of the check's finding in the HTML report.
+        slowed: How overload can make the check fail. A failure that the measured delays explain is ``invalid``.
+        awaited: Whether the check fails without a measured value when a node has not recovered in time.
         late_anomalies: The anomalies that delays alone can cause, in a check that overload does not otherwise
             affect.
         symptom: The kind of symptom that a failure shows, which selects the log rules that may explain it.
-        after_mistake: The check that replaces it in a drill that deletes rows on purpose.
-        extra: The optional part of Outlast that its checker needs.
+        after_mistake: The check that replaces this check in a drill that deletes rows on purpose.
+        extra: The optional part of Outlast that the checker needs.
     """
 
     name: str
@@ -183,7 +185,7 @@ class CheckDefinition:
 
     @property
     def key(self) -> str:
-        """The name of its limit, or ""."""
+        """The name of the check's limit, or "" if the check has no limit."""
         return self.limit.name if self.limit else ""
 
     def may_be_late(self, anomalies: Collection[str]) -> bool:
@@ -198,8 +200,8 @@ CONSISTENCY: Final[Mapping[str, str]] = {
 }
 """The consistency level that PostgreSQL guarantees at each isolation level.
 
-Its repeatable read is snapshot isolation, and its serializable adds the detection of dangerous structures.
-Sources: the PostgreSQL manual, "Transaction Isolation"; Ports and Grittner, VLDB 2012.
+PostgreSQL's repeatable read is snapshot isolation, and its serializable adds the detection of dangerous
+structures. Sources: the PostgreSQL manual, "Transaction Isolation"; Ports and Grittner, VLDB 2012.
 """
 
 
@@ -212,14 +214,14 @@ class WorkloadTraits:
         functions: The function names of its operations, which distinguish them from those of other workloads.
         write_function: The function name of the writes that the final read returns.
         read_function: The function name of its reads, or "" if it has none.
-        is_read_back: Whether the final read lists the values that it wrote.
+        is_read_back: Whether the final read lists the values that the workload wrote.
         names_timelines: Whether each acknowledgement records the timeline that it came from.
-        is_program: Whether it is an external program, which may have a request pending at any time and need
-            not report every operation.
-        lost_writes_checker: The workload's method of this name, if it has one. It creates the checker for
-            ``acked_lost``.
-        checker_on_requests: The workload's method of this name, if its clients are checked separately. See
-            ``Terms.on_requests``.
+        is_program: Whether the workload is an external program, which may have a request pending at any time and
+            need not report every operation.
+        lost_writes_checker: The workload's own factory for the ``acked_lost`` checker, or None to use the
+            default.
+        checker_on_requests: The workload's own adapter for checkers of requests, if its clients are checked
+            separately, or else None. See ``Terms.on_requests``.
     """
 
     name: str = ""
@@ -298,8 +300,8 @@ class Terms:
 
         Args:
             checker: A checker that needs only the times and outcomes of operations.
-            access: Which operations it sees: ``reads``, ``writes`` or ``all``.
-            add_up: Whether to sum its values if the workload's clients are checked separately.
+            access: Which operations the checker sees: ``reads``, ``writes`` or ``all``.
+            add_up: Whether to sum the checker's values if the workload's clients are checked separately.
         """
         # Imported late because it loads numpy.
         from outlast.checkers.availability.requests import Access, OnRequests, Requests
@@ -313,7 +315,10 @@ class Terms:
 
     @property
     def functions(self) -> tuple[str, ...]:
-        """The workload's function names. If the drill has no other workload, this is empty, which selects all."""
+        """The function names that select the workload's operations.
+
+        Empty means all: the drill has no other workload.
+        """
         return self.traits.functions if len(self.drill.workload) > 1 else ()
 
     @property

@@ -22,7 +22,7 @@ def flattered_limit(finding: str) -> str:
 
 
 def with_fast_forward(findings: Sequence[Finding], history: History, *, requested: bool) -> list[Finding]:
-    """Return a run's findings, plus one about fast-forward if it was requested or attempted.
+    """Return a run's findings, plus a finding about fast-forward if it was requested or attempted.
 
     If detection was skipped, the limits that include detection time are not enforced. If it was never
     skipped, the findings are unchanged, and the run is ``invalid`` because it did not do what was requested.

@@ -70,8 +70,8 @@ class FaultEffects:
 def unless_unhealed(finding: Finding, history: History) -> Finding:
     """Turn a failure into ``invalid`` if a fault that Outlast could not heal may have caused it.
 
-    An unhealed fault keeps nodes down and clients waiting. It does not explain data loss, split brain,
-    replicas that differ, or anything that was over before Outlast tried to heal it.
+    An unhealed fault keeps nodes down and clients waiting. It does not explain data loss, split brain, replicas
+    that differ, or anything that was over before Outlast tried to heal the fault.
     """
     unhealed = [fault for fault in history.faults if _heal_failed(fault)]
     if not unhealed or finding.verdict is not Verdict.FAIL:

@@ -19,7 +19,7 @@ from outlast.history.op import Outcome
 DEFAULT_TIMEOUT_S: Final = 600.0
 """The default time limit for all checkers of a history together."""
 _AFTER_FAILURE_S: Final = 3.0
-"""The time limit for each remaining checker once another one has found a violation."""
+"""The time limit for each remaining checker once another checker has found a violation."""
 CONSISTENCIES: Final = tuple(reversed(LEVELS))
 """The levels that ``--consistency`` accepts, roughly from strongest to weakest."""
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name):
-        """Compute ``MODELS`` (all model names) and ``INITIALS`` (those that take an initial value) on demand."""
+        """Compute ``MODELS`` (all model names) and ``INITIALS`` (the models that take an initial value) lazily."""
         if name in ("MODELS", "INITIALS"):
             return model_names(with_initial=name == "INITIALS")
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
@@ -54,8 +54,9 @@ def checkers_for(
         raise ConfigError(
             f"unknown model {model}", key="model", hint=f"choose one of: {', '.join(model_names())}"
         )
-    consistency = consistency.lower()  # PRAM is written in capitals elsewhere
-    consistency = STRICT if consistency == "strong-serializable" else consistency  # Elle's name
+    consistency = consistency.lower()  # users may write "PRAM" in capitals
+    # Elle's name for the level.
+    consistency = STRICT if consistency == "strong-serializable" else consistency
     if consistency not in LEVELS:
         raise ConfigError(
             f"unknown consistency level {consistency}",
@@ -90,8 +91,8 @@ def judge(
         model: One of ``MODELS``.
         consistency: One of ``CONSISTENCIES``.
         deadline: The deadline for all checkers together, in monotonic nanoseconds. None means
-            ``DEFAULT_TIMEOUT_S`` from now. Each checker gets an equal share of the remaining time, so that
-            one cannot starve the others.
+            ``DEFAULT_TIMEOUT_S`` from now. Each checker gets an equal share of the remaining time, so that a slow
+            checker cannot starve the others.
         initial: The value of registers and counters before the history begins. None selects the model's
             default: nil, "" or 0.
 

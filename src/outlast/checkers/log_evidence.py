@@ -15,8 +15,8 @@ QUOTES_MAX: Final = 6
 def quoted(finding: Finding, history: History) -> Finding:
     """Add log excerpts to an ``outage`` finding that did not pass. Other findings are returned unchanged.
 
-    The excerpts are the first ``QUOTES_MAX`` since the first fault began, in time order. Reports use
-    ``checkers.causes`` instead. The cost is that of sorting the excerpts.
+    The result has the first ``QUOTES_MAX`` excerpts that were logged after the first fault began, in time order.
+    Reports use ``checkers.causes`` instead. The cost is that of sorting the excerpts.
     """
     if finding.name != "outage" or finding.verdict is Verdict.PASS:
         return finding

@@ -34,12 +34,12 @@ class ModelDefinition:
     """A consistency model for ``outlast check``.
 
     Attributes:
-        name: Its name in the plugin's ``models``.
-        functions: The function names that it supports. A history that uses any other gets the verdict
+        name: The model's name in the plugin's ``models``.
+        functions: The function names that the model supports. A history that uses any other gets the verdict
             ``unknown``.
-        make: Takes a consistency level and an initial value or None, and returns the checkers, cheapest
-            first.
-        has_initial: Whether it accepts an initial value.
+        make: A function that takes a consistency level and an initial value or None, and returns the checkers,
+            cheapest first.
+        has_initial: Whether the model accepts an initial value.
         initial_count: If the initial value must be an integer, a description of it for error messages.
         micro_ops: Whether any list of micro-operations is a transaction, whatever its function name, as in
             Elle.

@@ -1,8 +1,9 @@
 """Detects an overloaded machine. Timing verdicts are unreliable on such a machine, so they become ``invalid``.
 
 Overload never explains data loss, split brain or replicas that differ, because delays cannot cause them. A
-failure also stands if the limit was missed by more than the measured delays explain, or if it cannot be
-compared with them. ``overload_delay`` makes that comparison. Overload never excuses an explicit refusal either.
+failure also stands if the limit was missed by more than the measured delays explain, or if the failure cannot be
+compared with those delays. ``overload_delay`` makes that comparison. Overload never excuses an explicit refusal
+either.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from outlast.units import NS_PER_S
 WANTED_SHARE_MAX: Final = 0.5
 """The limit on CPU pressure, which is the fraction of time in which some process waited for a CPU.
 
-Above it, every other step that a server takes is delayed.
+Above this limit, processes wait for a CPU most of the time, so timing is unreliable.
 """
 STOLEN_SHARE_MAX: Final = 0.1
 LAG_S_MAX: Final = 1.0
@@ -42,7 +43,7 @@ limit, the cluster did not receive the load that the drill specifies.
 PAD_NS: Final = NS_PER_S
 ANSWERED_NS: Final = NS_PER_S // 4
 HUNG_NS: Final = 2 * NS_PER_S
-"""An operation that takes longer than this while others succeed is waiting for the database, not for a CPU."""
+"""The duration above which an operation counts as hung: it is waiting for the database, not for a CPU."""
 TOO_BUSY: Final = "this machine was too busy"
 
 
@@ -81,8 +82,8 @@ def outage_grace_s(
 ) -> float:
     """Return how long beyond its limit to wait for the end of an outage that spans ``since_ns`` to ``until_ns``.
 
-    An outage that never ends is never attributed to overload, so one that overload prolongs must get the time
-    to end.
+    An outage that never ends is never attributed to overload, so the run must wait long enough for an outage that
+    overload has prolonged to end.
     """
     if not too_busy(lateness, faults, since_ns - PAD_NS, until_ns, 2 * PAD_NS):
         return 0.0
@@ -102,7 +103,7 @@ def excused(
     Overload is measured over the period that the finding's first evidence names, or else over all samples.
 
     Args:
-        start_ns: When the workload started. The times in the evidence are relative to it.
+        start_ns: When the workload started. The times in the evidence are relative to this time.
         history: The run's history, which is needed to explain failed operations, promotions and a slow
             recovery.
         model_s: The downtime that the manager's timeouts allow, which is needed to explain promotions.
@@ -121,8 +122,8 @@ def excused(
     if isinstance(from_s, float) and isinstance(until_s, float):
         since_ns = start_ns + int(from_s * NS_PER_S) - PAD_NS
         until_ns = start_ns + int(until_s * NS_PER_S) + PAD_NS
-    # An unthrottled workload keeps the CPUs busy before and after an outage, but not during it. Without the
-    # margin, the samples that overlap its edges would attribute every short outage to overload.
+    # An unthrottled workload keeps the CPUs busy before and after an outage, but not during it. Without the margin,
+    # the samples that overlap the start and end of the outage would attribute every short outage to overload.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
     if not reason:
@@ -144,9 +145,10 @@ def excused(
 def _late_before_healing(
     outage: Finding, overload: Overload, faults: tuple[FaultRecord, ...], start_ns: int
 ) -> str:
-    """Return why overload does not explain that an outage was over its limit when its fault was healed, or "".
+    """Return why overload cannot explain the part of an outage before its fault was healed, or "" if it can.
 
-    A host that boots again loads the machine, but that cannot have delayed anything before the healing.
+    Healing may reboot a host, which loads the machine, but that load cannot have delayed anything before the
+    healing.
     """
     details = outage.evidence[0].details if outage.evidence else {}
     from_s = details.get("from_s")
@@ -194,7 +196,7 @@ def _while_answered(ops: Ops) -> Mask:
 
 
 def _while_hung(ops: Ops) -> Mask:
-    """Return the mask of operations that were due while one that took longer than ``HUNG_NS`` was in flight."""
+    """Return the mask of operations that were due while a hung operation (see ``HUNG_NS``) was in flight."""
     hung = ops.complete_ns - HUNG_NS > ops.invoke_ns
     hung &= ~ops.error_is(UNSENT)
     begun = np.searchsorted(np.sort(ops.invoke_ns[hung]), ops.invoke_ns)

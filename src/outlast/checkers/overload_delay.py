@@ -25,21 +25,25 @@ SLOWDOWN_MAX: Final = 16.0
 WAKING_SLOWDOWN_MAX: Final = 6.0
 """The largest slowdown assumed for processes that mostly sleep, such as a cluster manager's loop.
 
-It is lower than ``SLOWDOWN_MAX`` because the scheduler favours such processes.
+This factor is lower than ``SLOWDOWN_MAX`` because the scheduler favours such processes.
 """
 FAILOVER_WORK_S: Final = 2.0
 """The time that election, promotion and reconnection take on an idle machine. The rest of an outage is timeouts."""
 RECOVERY_WORK_S: Final = 10.0
 """The time that starting a node, rewinding it and replaying its WAL take on an idle machine."""
 WORK_S_MIN: Final = 0.25
-"""The minimum amount of work that is assumed, because even a limit of zero involves work that can be slowed down."""
+"""The minimum amount of work, in seconds, that an activity is assumed to involve.
+
+The amount is otherwise derived from the check's limit, but even a limit of zero involves work that can be slowed
+down.
+"""
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
 _SHORTEST_TIMEOUT_SHARE: Final = 0.25
-"""The approximate length of the shortest interruption that can cause a failover.
+"""The shortest interruption that can cause a failover, as a fraction of the downtime that the timeouts allow.
 
-It is a fraction of the downtime that the cluster manager's timeouts allow.
+The timeouts are the cluster manager's, and the fraction is an approximation.
 """
 _NOT_WEIGHED: Final = "no measured delay accounts for it"
 _STARVING: Final = "cpu_starve"
@@ -160,7 +164,8 @@ def unexplained(
 def _promotions(finding: Finding, overload: Overload, history: History, model_s: float) -> str:
     """Return why overload does not explain a missing or unwanted promotion, or "".
 
-    The delay must be long enough to move a fault's duration to the other side of the manager's timeouts.
+    The delay must be long enough to make a short fault outlast the manager's timeouts, or to postpone a failover
+    until a long fault is over.
     """
     delay_s = overload.delay_s(FAILOVER_WORK_S, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX)
     shortest_s = model_s * _SHORTEST_TIMEOUT_SHARE
@@ -189,9 +194,9 @@ def _promotions(finding: Finding, overload: Overload, history: History, model_s:
 def _waited_enough(finding: Finding, overload: Overload) -> str:
     """Return why overload does not explain a wait that timed out, or "".
 
-    The slowdown must exceed the factor by which Outlast had already extended its timeouts. If a count fell
-    short and there is no evidence of a failed step, the time ran out before the last steps, so the slowdown
-    is compared with the shortfall instead.
+    The slowdown must exceed the factor by which Outlast had already extended its timeouts. There is one
+    exception. If the finding counts too few completed steps and no step failed, the run simply ran out of time.
+    The slowdown must then account for the missing steps.
     """
     slowdown = overload.slowdown(FAILOVER_WORK_S) + overload.stalled_s() / FAILOVER_WORK_S
     if (

@@ -18,7 +18,7 @@ EXITED: Final = "program-exited"
 
 @dataclass(frozen=True, slots=True)
 class DriverSetting:
-    """Code to paste into a program, and the sentence that says where."""
+    """A piece of code to paste into the user's program, with an instruction that says where to paste it."""
 
     instruction: str
     code: str
@@ -224,7 +224,7 @@ def advice(rule: str, drivers: Collection[str]) -> str:
 
 
 def _stacks(drivers: Collection[str]) -> list[str]:
-    """Name each driver together with the layer above it, which decides the syntax of its settings."""
+    """Return the names of the drivers, each combined with its ORM or pool, which decides the syntax of its settings."""
     stacks = ["Django"] if "django" in drivers else []
     for driver in ("psycopg", "asyncpg"):
         if driver in drivers and "sqlalchemy" in drivers:

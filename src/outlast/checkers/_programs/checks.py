@@ -25,7 +25,7 @@ def _for_programs(name: str, make: Callable[[Terms], Checker]) -> CheckDefinitio
 
 
 def _is_required(terms: Terms, limit: str) -> bool:
-    """Return whether the drill sets this limit and has no other workload that it could apply to."""
+    """Return whether the drill sets ``limit`` explicitly and the program is the drill's only workload."""
     return limit in terms.drill.checks and len(terms.drill.workload) == 1
 
 

@@ -1,4 +1,4 @@
-"""Names why a program did not recover, from what its connections, its processes and the servers showed."""
+"""Diagnoses why a user's program did not recover, from its connections, its processes and the servers' logs."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
 
 
 def described_part(part: ProgramPart | ErrorSeries) -> str:
-    """Return a part's name for a sentence."""
+    """Return a noun phrase for one activity of the program, such as "inserts into orders", for use in a message."""
     if isinstance(part, ErrorSeries):
         return f"the queries that kept failing on {part.node}"
     if part.kind is PartKind.WRITES:
@@ -46,7 +46,7 @@ def described_part(part: ProgramPart | ErrorSeries) -> str:
 
 
 def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
-    """Return how many connections waited, as a noun phrase."""
+    """Return a phrase such as "2 of 5 connections waiting for db1", for use in a message."""
     total = max(len(waits), record.steady_state.connections if record.steady_state else 0)
     hosts = joined(sorted({wait.host for wait in waits}))
     return f"{len(waits)} of {plural(total, 'connection')} waiting for {hosts}"
@@ -67,7 +67,12 @@ def downtime_cause(
     back_ns: int,
     ended: bool,
 ) -> Cause:
-    """Return why a program, or some of its parts, stayed down for too long after the cluster was back at back_ns."""
+    """Return why a program, or some of its activities (``parts``), stayed down for too long.
+
+    Args:
+        back_ns: When the cluster accepted writes again.
+        ended: Whether the program's downtime ended before the run did.
+    """
     if waits:
         processes = joined(sorted({wait.process for wait in waits}))
         longest_s = max(min(wait.until_ns, history.end_ns) - wait.since_ns for wait in waits) / NS_PER_S
@@ -146,7 +151,7 @@ def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, end
 
 
 def released_lock(history: History, record: ProgramRecord) -> Cause | None:
-    """Return a cause if a fault released an advisory lock that the program had held all along."""
+    """Return a cause if a fault released an advisory lock that the program held before the fault."""
     for part in record.steady_state.parts if record.steady_state else ():
         times = (
             [at_ns for at_ns in part.times_ns if at_ns < history.end_ns] if part.kind is PartKind.LOCK else []

@@ -1,4 +1,4 @@
-"""A program's downtime, and how much later than the cluster it recovered."""
+"""Measures the downtime of a user's program, and how much later than the cluster the program recovered."""
 
 from __future__ import annotations
 
@@ -35,23 +35,28 @@ RECOVERY: Final = "program_recovery"
 RECOVERED_AFTER: Final = "recovered_after_cluster_s"
 """``RECOVERY`` and ``RECOVERED_AFTER`` are keys in the evidence details.
 
-The first describes the program's recovery. The second is how many seconds after the cluster it recovered, or
-None if it never did.
+``RECOVERY`` holds a clause that describes the program's recovery. ``RECOVERED_AFTER`` holds how many seconds
+later than the cluster the program recovered, or None if the program never recovered.
 """
 
 _IDLE_NS: Final = 3 * NS_PER_S
-"""A program is considered idle once it has done nothing for this long and for three of its usual pauses."""
+"""How long a program must do nothing to count as idle. Programs with long regular pauses are allowed more time."""
 _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
 """A longer interval than this between the connection probe's commits means that the cluster was down."""
 _SAME_TIME_S: Final = 1.0
 _STEADY_COMMITS: Final = 4
 _STEADY_NS: Final = 10 * NS_PER_S
 _HELD: Final = (PartKind.PROCESSES, PartKind.LISTEN, PartKind.LOCK)
-"""The parts whose loss can explain why a whole program stopped."""
+"""The kinds of resource that a program holds, and whose loss can explain why the whole program stopped."""
 
 
 class _Gap(NamedTuple):
-    """what: the part of the program that was down, or "" for all of it."""
+    """A period in which the program was down, with the finding about that period.
+
+    Attributes:
+        ended: False if the run ended before the program recovered.
+        what: The part of the program that was down, or "" for the whole program.
+    """
 
     finding: Finding
     start_ns: int
@@ -66,7 +71,7 @@ class _Gap(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ProgramOutage(Outage):
-    """The longest time for which the program, or a part of its steady state, did not work."""
+    """Checks the longest time for which the program, or one of its regular activities, did not work."""
 
     def _of_workload(self, history: History) -> Finding:
         record, function = record_of(history, self.workload), commit_function(self.workload)
@@ -79,7 +84,8 @@ class ProgramOutage(Outage):
         if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
         history = _while_running(history, work_ns)
-        # Each fault can explain two long pauses. Any other is the program's own, for example between bursts.
+        # Each fault can explain two long pauses, so drop that many. The remaining pauses are normal for the
+        # program, for example between bursts of work.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
         pause_ns = max(usual_ns, _pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults))
         busy = _without_last_pause(history, work_ns, pause_ns)
@@ -99,7 +105,12 @@ class ProgramOutage(Outage):
     def _of_whole_program(
         self, history: History, record: ProgramRecord, gap: _Gap, usual_ns: int, pause_ns: int
     ) -> Finding:
-        """Return a gap's finding, with an allowance for the program's pauses: those before the fault, and any."""
+        """Return the finding for a gap in all of the program's work, allowing for the program's normal pauses.
+
+        Args:
+            usual_ns: The program's longest pause before the first fault.
+            pause_ns: The longest pause in the whole run that the faults do not explain.
+        """
         back_ns, pause_s = _cluster_back_ns(history, record, gap), pause_ns / NS_PER_S
         is_first_attempt = back_ns is not None and gap.end_ns - back_ns < 1.2 * usual_ns
         if gap.ended and back_ns is not None and is_first_attempt and usual_ns > MARGIN_NS:
@@ -122,7 +133,10 @@ class ProgramOutage(Outage):
     def _of_parts(
         self, history: History, record: ProgramRecord, overall: _Gap, resumed_ns: int
     ) -> _Gap | None:
-        """Return the worst gap among the parts that were still down when the rest had resumed, or None."""
+        """Return the worst gap among the activities that were still down after the rest of the program had resumed.
+
+        The result is None if no activity was late.
+        """
         late: list[tuple[ProgramPart | SocketWait | ErrorSeries, _Gap]] = []
         for found in late_parts(history, record, resumed_ns):
             gap = self._with_period(history, overall, found.start_ns, found.end_ns, ended=found.ended)
@@ -136,7 +150,8 @@ class ProgramOutage(Outage):
                 ended = end_ns < history.end_ns - NS_PER_S
                 late.append((wait, self._with_period(history, overall, wait.since_ns, end_ns, ended=ended)))
         for series in repeated_errors(record, resumed_ns):
-            # Errors that begin when the rest resumes show a part that has not worked since the outage began.
+            # If the errors begin when the rest of the program resumes, the failing activity has not worked since
+            # the outage began.
             is_from_outage, ended = series.since_ns < resumed_ns + MARGIN_NS, series.over_ns < history.end_ns
             if ended and not is_from_outage:
                 continue  # errors that came and went afterwards need not be due to the fault
@@ -163,11 +178,14 @@ class ProgramOutage(Outage):
         return gap._replace(finding=finding)
 
     def _is_too_long(self, history: History, wait: SocketWait) -> bool:
-        """Return whether a wait took up most of the limit."""
+        """Return whether a connection's wait for a reply lasted for more than half of the downtime limit."""
         return 2 * (min(wait.until_ns, history.end_ns) - wait.since_ns) > (self.limit or 0) * NS_PER_S
 
     def _with_period(self, history: History, gap: _Gap, start_ns: int, end_ns: int, *, ended: bool) -> _Gap:
-        """Return a gap for another period, with its verdict. The phases of the failover do not add up to it."""
+        """Return a copy of ``gap`` that covers another period, with the verdict for that period.
+
+        The durations of the failover phases are cleared, because they do not add up to the new period.
+        """
         seconds = (end_ns - start_ns) / NS_PER_S
         from_s, until_s = (round(seconds_in(history, at_ns), 6) for at_ns in (start_ns, end_ns))
         details = {**gap.finding.evidence[0].details, "from_s": from_s, "until_s": until_s, "ended": ended}
@@ -183,7 +201,7 @@ class ProgramOutage(Outage):
         return _Gap(finding, start_ns, end_ns, ended)
 
     def _gap(self, history: History, function: str, served: Mask) -> _Gap:
-        """Return the longest gap between the ``served`` operations, ignoring the function's other acks."""
+        """Return the longest gap between the ``served`` operations, ignoring other acks of ``function``."""
         ops = history.ops
         if not served.any():  # No commit survived, so keep only the first ack to mark where the gap starts.
             served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
@@ -199,7 +217,7 @@ class ProgramOutage(Outage):
         """Return a gap's finding, extended with how the program's recovery compares with the cluster's.
 
         Args:
-            cause: The finding gets this if the program is to blame.
+            cause: The cause to add to the finding if the program is to blame for the failure.
         """
         finding = gap.finding
         who = f"part of your program ({gap.what})" if gap.what else "your program"
@@ -249,7 +267,11 @@ def _worst(gaps: Sequence[_Gap]) -> _Gap:
 
 
 def _resumed_ns(history: History, gap: _Gap, work_ns: I64, pause_ns: int) -> int:
-    """Return when a program first worked again. If the faults caused no outage, its longest gap may be anywhere."""
+    """Return when the program first worked again after the faults.
+
+    A short ``gap`` means that the faults caused no outage, and such a gap may lie anywhere in the run. The result
+    is then the first operation after the last fault.
+    """
     if gap.length_ns > max(NS_PER_S, 1.5 * pause_ns):
         return gap.end_ns
     fault_ns = max(fault.at_ns for fault in history.faults)
@@ -257,7 +279,7 @@ def _resumed_ns(history: History, gap: _Gap, work_ns: I64, pause_ns: int) -> int
 
 
 def _pause_before_faults_ns(history: History, record: ProgramRecord, work_ns: I64) -> int:
-    """Return the longest pause in the program's steady state, or 0 if it had none or that was not recorded."""
+    """Return the program's longest pause before the first fault, or 0 if no regular activity was recorded."""
     if record.steady_state is None or not history.faults:
         return 0
     fault_ns = min(fault.started_ns for fault in history.faults)
@@ -267,7 +289,7 @@ def _pause_before_faults_ns(history: History, record: ProgramRecord, work_ns: I6
 
 
 def _without_last_pause(history: History, work_ns: I64, pause_ns: int) -> History:
-    """End the history at the last operation, if the run ended in one of the program's pauses after it had recovered."""
+    """Cut the history at the last operation, if the program had recovered and the run ended in a normal pause."""
     last_ns = int(work_ns[-1])
     settled_ns = max((fault.end_ns or fault.at_ns for fault in history.faults), default=NEVER)
     is_pause = pause_ns > NS_PER_S and settled_ns < last_ns < history.end_ns < last_ns + 1.5 * pause_ns
@@ -302,7 +324,7 @@ def _exit_ns(history: History) -> int | None:
 
 
 def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: int) -> str:
-    """Return why the program was not running and busy when the faults were injected, or ""."""
+    """Return why the run did not test the program, such as that it was idle at the first fault, or "" if it did."""
     if not history.faults:
         return ""
     if not record.has_connected:
@@ -330,7 +352,10 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: i
 
 
 def _while_running(history: History, work_ns: I64) -> History:
-    """End the history at the program's last operation, if it recovered and then exited by itself."""
+    """Cut the history at the program's last operation, if the program recovered and then exited by itself.
+
+    In a run without faults, the history is also cut to start at the program's first operation.
+    """
     exit_ns, last_ns = _exit_ns(history), int(work_ns[-1])
     if not history.faults:
         return replace(

@@ -26,17 +26,24 @@ from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.units import NS_PER_S
 
 _LUCK_FACTOR: Final = 3
-"""A streak that was cut short must be this many times as long as any earlier one in the same outage."""
+"""The factor by which a URL's results must exceed what chance produced, to count as evidence.
+
+A streak of successes that a fault or the end of the run cut short must be this many times as long as any earlier
+streak in the same outage. The failure rate in an outage must be over this many times the rate before the fault.
+"""
 _NOTICEABLE_NS: Final = 3 * NS_PER_S
-"""Several requests go to each URL in this time, so a service cannot hide an outage of this length."""
+"""The shortest period without requests, or without a writable cluster, that the check treats as significant.
+
+Several requests go to each URL in this time, so an outage of this length must show in the responses.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceOutage(ProgramOutage):
-    """A program's downtime, which is that of its worst URL if Outlast sent it requests.
+    """Checks a program's downtime. If Outlast sent it HTTP requests, this is the downtime of the worst URL.
 
-    For each URL, the check sees only that URL's requests, and only steady successes count. Otherwise a health check
-    would hide a broken page, and one sound worker would hide three that hang.
+    For each URL, the check sees only that URL's requests, and only steady successes count. Otherwise a health
+    check would hide a broken page, and one healthy worker would hide three that hang.
     """
 
     def check(self, history: History, deadline: int) -> Finding:
@@ -91,7 +98,7 @@ class ServiceOutage(ProgramOutage):
         return finding
 
     def _seeing(self, history: History, is_seen: Mask) -> History:
-        """Return the history without the program's other operations. Its commits stay."""
+        """Return the history with the program's operations hidden, except those in ``is_seen``. Commits are kept."""
         ops = history.ops
         is_hidden = ops.f_is(self.workload) & ~is_seen
         return replace(history, ops=replace(ops, value=np.where(is_hidden, NONE, ops.value)))
@@ -108,7 +115,7 @@ class ServiceOutage(ProgramOutage):
 
 
 def _lucky_successes(history: History, sent: I64) -> I64:
-    """Return the successes after the first fault that do not show that a URL had recovered."""
+    """Return the requests to a URL that succeeded after the first fault, but too sporadically to prove a recovery."""
     ops, faults_ns = history.ops, [fault.started_ns for fault in history.faults]
     answered = finished(ops, sent)
     is_proof = np.zeros(len(ops), np.bool_)

@@ -82,7 +82,7 @@ class ProgramLosses:
     """Checks ``acked_lost`` for a program. The value is the larger of the lost commits and the missing IDs.
 
     Attributes:
-        required: Whether the drill sets the limit and has no other workload that it could apply to.
+        required: Whether the drill sets the limit explicitly and the program is the drill's only workload.
         is_alone: Whether the drill has no other workload.
     """
 
@@ -94,7 +94,11 @@ class ProgramLosses:
     name: ClassVar[str] = "lost_writes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the losses. The verdict is ``unknown`` if uncertain or unobserved commits could exceed the limit."""
+        """Count the lost commits and the missing IDs.
+
+        If the program reported no IDs, the verdict is ``unknown`` when some commits were not observed, or when
+        the uncertain commits could take the losses over the limit.
+        """
         record = record_of(history, self.workload)
         counts, ids = CommitCounts.of(history, record), record.ids or IdComparison()
         if not (counts.committed or counts.uncertain or ids.acked or record.gaps):
@@ -202,7 +206,7 @@ class ProgramSplitBrain:
 
 @dataclass(frozen=True, slots=True)
 class SqlChecks:
-    """Fails for duplicated IDs and broken invariants. Missing IDs count as lost writes."""
+    """Reports duplicated IDs and violated invariants in a program's data. ``ProgramLosses`` reports missing IDs."""
 
     workload: str
     expects_ids: bool = False

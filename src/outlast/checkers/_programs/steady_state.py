@@ -1,7 +1,8 @@
-"""Compares what a program does after a fault with what it kept doing before.
+"""Compares a user's program after a fault with its steady state: what it did regularly before the fault.
 
-Each part of a program is a series of times at which it worked. The series before the fault gives its rhythm, and the
-part is late if it misses that rhythm after the rest of the program has resumed. A lower rate alone is no failure,
+A *part* is one activity of the program, such as inserts into one table, recorded as the times at which it worked.
+The times before the fault give the part's *rhythm*: how long it normally pauses. A part is *late* if it stays
+silent for longer than that after the rest of the program has resumed. A lower rate alone is not a failure,
 because a busy machine causes that too. The cost is O(n log n) in the number of times.
 """
 
@@ -22,25 +23,25 @@ from outlast.history.history import FaultRecord, History
 from outlast.units import NS_PER_S
 
 MARGIN_NS: Final = 3 * NS_PER_S
-"""A part that resumes this soon after it was due is not late."""
+"""The grace period for an activity of the program: it is not late if it resumes this soon after it was due."""
 _OLDER_RUNS_NS: Final = 10 * NS_PER_S
-"""How far before the fault the steady state begins, in a run that has no record of that."""
+"""The assumed length of the steady state before the first fault, for runs that did not record when it began."""
 _STATISTICS_DELAY_NS: Final = 10 * NS_PER_S
 _CERTAIN_SECONDS: Final = 3
 _STEADY_LOAD_NS: Final = 8 * NS_PER_S
-"""A load that was seen for a shorter time may have been a spike at start-up."""
+"""How long a process's load must be observed to count as steady. A shorter load may be a spike at start-up."""
 _DENSE_EVENTS: Final = 8
 _OF_A_PROCESS: Final = (PartKind.WORKERS, PartKind.CONNECTIONS)
 _SILENCING: Final = ("host_power_off", "host_frozen", "power_loss", "net_blackhole")
 
 
 class Rhythm(NamedTuple):
-    """How a part worked before the fault.
+    """How regularly one activity (part) of a program worked before the fault.
 
     Attributes:
-        pause_ns: Its longest pause.
-        slack_ns: How much of a later silence may be its own pause, or a delay in observing it.
-        is_certain: Whether it was seen often and recently enough for its absence to be a failure.
+        pause_ns: The activity's longest pause.
+        slack_ns: How much of a later silence can be explained by a normal pause or by a delay in observation.
+        is_certain: Whether the activity was seen often and recently enough for its absence to be a failure.
     """
 
     pause_ns: int
@@ -49,11 +50,11 @@ class Rhythm(NamedTuple):
 
 
 class LatePart(NamedTuple):
-    """A part that was silent from start_ns to end_ns.
+    """An activity (part) of a program that resumed late or never. It was silent from ``start_ns`` to ``end_ns``.
 
     Attributes:
-        due_ns: When its next work would have shown at the latest, without a fault.
-        ended: False if the run ended first.
+        due_ns: The latest time at which the activity would have been seen again if there had been no fault.
+        ended: False if the run ended before the activity resumed.
     """
 
     part: ProgramPart
@@ -65,12 +66,12 @@ class LatePart(NamedTuple):
 
     @property
     def certain_ns(self) -> int:
-        """The time for which it certainly did not work."""
+        """How long the activity was certainly down, or 0 if it was too irregular to tell."""
         return max(0, self.end_ns - self.due_ns) if self.rhythm.is_certain else 0
 
 
 def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
-    """Return a part's rhythm, or None if it happened only once, or had stopped before the fault."""
+    """Return how regularly an activity worked, or None if it lasted under a second or stopped before the fault."""
     times = part.times_ns
     before = times[bisect_left(times, since_ns) : bisect_left(times, fault_ns)]
     if not before or before[-1] - before[0] < NS_PER_S:
@@ -84,13 +85,14 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     if part.kind in _OF_A_PROCESS:
         return Rhythm(pause_ns, slack_ns, before[-1] - before[0] >= _STEADY_LOAD_NS)
     seconds = len({(at_ns - before[0] + NS_PER_S // 10) // NS_PER_S for at_ns in before})
-    # Work that is overdue may be dying down, as the reads for a cache do.
+    # An activity that was already overdue at the fault may be dying down, like the reads that fill a cache. Its
+    # later absence is therefore not certain to be a failure.
     is_overdue = fault_ns - before[-1] > pause_ns + NS_PER_S // 2
     return Rhythm(pause_ns, slack_ns, bool(part.count) or (seconds >= _CERTAIN_SECONDS and not is_overdue))
 
 
 def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
-    """Return what a program kept doing until the first fault."""
+    """Return the activities that a program performed regularly until the first fault, each with its rhythm."""
     if not history.faults:
         return []
     fault_ns = min(fault.started_ns for fault in history.faults)
@@ -102,7 +104,7 @@ def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[Program
 
 
 def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
-    """Yield the surviving commits that made each kind of change to each table."""
+    """Yield one activity for each table and kind of change, with the times of the surviving commits that made it."""
     ops, keys_of = history.ops, defaultdict(list)
     durable = durable_acks_of(history, commit_function(record.workload))
     for key, (changes, tables) in enumerate(zip_longest(record.changes, record.tables, fillvalue=())):
@@ -114,10 +116,11 @@ def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
 
 
 def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list[LatePart]:
-    """Return each steady part that the faults stopped for longer than the rest of the program.
+    """Return each regular activity that the faults stopped for longer than the rest of the program.
 
     Args:
-        resumed_ns: When the program first worked again. A part that stops well after that has finished its work.
+        resumed_ns: When the program first worked again. An activity that stops well after this time is assumed to
+            have finished its work.
     """
     late = list(_late(history, _steady_parts(history, record), resumed_ns))
     # A process that never worked again has fewer workers and connections too, which need not be reported.
@@ -144,7 +147,7 @@ def _late(
 
 
 def repeated_errors(record: ProgramRecord, after_ns: int) -> list[ErrorSeries]:
-    """Return the errors that a program began to get after a fault, and still got well after this time."""
+    """Return the errors that a program began to get after a fault, and still got well after ``after_ns``."""
     errors = record.steady_state.errors if record.steady_state else ()
     return [
         series
@@ -154,14 +157,15 @@ def repeated_errors(record: ProgramRecord, after_ns: int) -> list[ErrorSeries]:
 
 
 def is_stuck(wait: SocketWait, fault_ns: int) -> bool:
-    """Return whether a wait is due to a fault, and not to a lock or a long query on a healthy server."""
+    """Return whether a connection's wait is due to a fault, and not to a lock or a long query on a healthy server."""
     return wait.is_unanswered or wait.opened_ns < fault_ns < wait.since_ns + NS_PER_S
 
 
 def stuck_connections(history: History, record: ProgramRecord) -> list[SocketWait]:
-    """Return the waits that the faults caused.
+    """Return the waits for a server's reply that the faults caused.
 
-    A connection that only the healing released counts from the start of the fault: it was of no use from then on.
+    If a connection stayed blocked until the fault was healed, its wait counts from the start of the fault,
+    because the connection was unusable from then on.
     """
     waits = record.steady_state.waits if record.steady_state else ()
     return [stuck for wait in waits if (stuck := _since_its_fault(wait, history.faults))]

@@ -18,7 +18,10 @@ NEW_CONNECTIONS: Final = "new_connections"
 """A key in the details of the outage check's first evidence. It is True if the value is ``connect_outage_s``."""
 
 SAME_OUTAGE_S: Final = 1.0
-"""By how much the probe's downtime must exceed the workload's to replace it. The workload's figure is more precise."""
+"""The margin, in seconds, within which the downtimes of the connection probe and the workload count as the same.
+
+Within this margin the workload's figure is preferred, because it is more precise.
+"""
 
 
 class ConnectGap(NamedTuple):
@@ -63,9 +66,10 @@ def longest_connect_gap(history: History) -> ConnectGap | None:
 
 
 def _counted_gaps(history: History) -> list[ConnectGap]:
-    """Return the gaps between the first fault and the end of the workload, the same period as for writes.
+    """Return the gaps between committed connection attempts, from the first fault to the end of the workload.
 
-    The list starts with a gap of zero length, so it is never empty.
+    The list starts with a gap of zero length, so it is never empty. The same period counts for the workload's
+    downtime.
     """
     begin_ns = max(history.start_ns, min((fault.started_ns for fault in history.faults), default=0))
     return [ConnectGap(begin_ns, begin_ns, True)] + [
@@ -76,7 +80,7 @@ def _counted_gaps(history: History) -> list[ConnectGap]:
 
 
 def _gaps(history: History) -> Iterator[ConnectGap]:
-    """Yield the time from the first attempt after each commit to the next commit.
+    """Yield the gap between each two commits of the probe, measured from the first attempt after the earlier commit.
 
     The probe's pause before the attempt that succeeded is deducted: the route may have worked throughout it.
     """
@@ -97,7 +101,7 @@ def _gaps(history: History) -> Iterator[ConnectGap]:
 
 
 def with_new_connections(writes: Finding, history: History, limit: float | None) -> Finding:
-    """Return the finding on the workload's downtime, or one on new connections if their downtime was worse."""
+    """Return the workload's downtime finding (``writes``), updated if new connections were down for longer."""
     if not history.connections or writes.verdict is Verdict.INVALID:
         return writes
     if reason := unmeasured_reason(history):

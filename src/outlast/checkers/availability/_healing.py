@@ -1,4 +1,4 @@
-"""Says so when an outage that exceeded its limit went on until Outlast healed the fault or took its next step."""
+"""Adds a note to an outage that exceeded its limit and lasted until Outlast healed the fault or took another step."""
 
 from __future__ import annotations
 
@@ -10,13 +10,19 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import Ending, History
 
 HEALED_MEANWHILE: Final = "healed_meanwhile"
-"""A key in the details of the outage check's first evidence. If it is there, the downtime is only a lower bound."""
+"""A key in the details of the outage check's first evidence, set if the outage lasted until a fault was healed.
+
+The downtime is then only a lower bound.
+"""
 LATER_STEP: Final = "later_step"
-"""Another such key. It names the last step that began while the outage was over its limit, such as a switch back."""
+"""A key in the details of the outage check's first evidence, set if a later drill step may have ended the outage.
+
+The value names the last step that began while the outage was over its limit, such as a switchover back.
+"""
 
 
 def noting_healing(outage: Finding, history: History) -> Finding:
-    """Return the finding of the outage check, with a note if Outlast intervened between its limit and its end."""
+    """Return the outage finding, with a note if Outlast intervened after the outage had exceeded its limit."""
     if outage.verdict is not Verdict.FAIL or not isinstance(outage.limit, int | float) or not outage.evidence:
         return outage
     first, *others = outage.evidence

@@ -14,8 +14,8 @@ _SLOW_HEALING_NS: Final = 500_000_000
 def held_until_ns(fault: FaultRecord) -> int | None:
     """Return when a fault ended by itself or was healed, or None if it never ended.
 
-    If healing was slow, this returns the time at which it began. A slow heal goes on to start, rewind and
-    reattach a server, which is recovery and not part of the fault.
+    If healing was slow, this returns the time at which the healing began. A slow heal goes on to start, rewind
+    and reattach a server, which is recovery and not part of the fault.
     """
     if fault.ended_ns is None and fault.healed_ns is not None and fault.healing_ns is not None:
         is_slow = fault.healed_ns - fault.healing_ns > _SLOW_HEALING_NS
@@ -26,8 +26,8 @@ def held_until_ns(fault: FaultRecord) -> int | None:
 def primary_since_ns(history: History, node: str, sampled_ns: int) -> int:
     """Return the earliest time at which a node is known to have been the primary.
 
-    ``sampled_ns`` is the time of the first sample that showed it as the primary. A write that it committed on
-    the new timeline since the previous sample proves an earlier time.
+    ``sampled_ns`` is the time of the first sample that showed the node as the primary. A write that the node
+    committed on the new timeline since the previous sample proves an earlier time.
     """
     ops = history.ops
     own = [seen for seen in history.observations if (seen.source, seen.node) == ("node", node)]

@@ -51,7 +51,7 @@ def judged_per_fault(judge: Callable[[History, float], Finding], history: Histor
 def _setbacks(history: History) -> list[tuple[int, int]]:
     """Return (start, end) for each fault that removed a member, in order of start.
 
-    The end is the time until which several members were down. It equals the start if only one was.
+    The end is the time until which several members were down. It equals the start if only one member was down.
     """
     faults = [
         fault for fault in history.faults if fault.fault in TAKES_DOWN or fault.fault == "net_partition"

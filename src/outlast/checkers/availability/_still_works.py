@@ -16,13 +16,13 @@ from outlast.history.history import History
 class StillWorks:
     """Compares the features after the recovery with those before the faults.
 
-    Overload cannot make it fail, because the run has already waited longer on an overloaded machine.
+    Overload cannot make this check fail, because the run has already waited longer on an overloaded machine.
     """
 
     name: ClassVar[str] = STILL_WORKS
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Fail if a feature was lost. One that was already broken is named in the evidence, and does not count."""
+        """Fail if a feature stopped working. A feature that was broken before the faults is only listed as evidence."""
         record = history.features
         if record is None:
             return Finding(self.name, Verdict.UNKNOWN, "the run did not observe the cluster's features")

@@ -44,7 +44,8 @@ class CommandEnded:
         summary = f"the program failed: {ops.error_text(bad[0])}" if bad else _how_it_ended(history, ends)
         if told.any():
             summary += f"; it reported {plural(ok, 'successful operation')}"
-        if failed := int(told.sum()) - ok:  # it need not report its failures, so their absence proves nothing
+        # A program need not report its failures, so do not mention a count of zero.
+        if failed := int(told.sum()) - ok:
             summary += f" and {plural(failed, 'failure')}"
         if not bad:
             return Finding(self.name, Verdict.PASS, summary, value=0, limit=0)
@@ -69,7 +70,7 @@ class CommandEnded:
 
 
 def _how_it_ended(history: History, ends: I64) -> str:
-    """Describe a program none of whose processes failed. What those processes started is not observed here."""
+    """Describe how a program ended, given that none of its processes failed. Child processes are not observed."""
     ops = history.ops
     early = int((ops.complete_ns[ends] < history.end_ns).sum())
     if early == len(ends):

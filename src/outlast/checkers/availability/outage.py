@@ -31,13 +31,13 @@ from outlast.units import NS_PER_S
 _MANAGERS = ("manager", "dcs")
 
 _SAME_REPORT_NS: Final = 100
-"""Acks that are this close together came from a single line of a program's output."""
+"""The interval, in nanoseconds, within which acks are taken to come from one line of a program's output."""
 
 _IDLE_NS_MAX: Final = NS_PER_S // 4
 _IDLE_SHARE_MAX: Final = 0.1
-"""The reconnection time is not reported if the clients may have been idle for too much of it.
+"""The fraction of the reconnection time (``route_s``) for which the clients may have been idle.
 
-That is the case if the idle time exceeds both this fraction of the reconnection time and ``_IDLE_NS_MAX``.
+The reconnection time is not reported if the idle time exceeds both this fraction and ``_IDLE_NS_MAX``.
 """
 
 OPEN_NS_MIN: Final = NS_PER_S // 10
@@ -165,9 +165,9 @@ def _partition_gaps(
 ) -> Iterator[Gap]:
     """Yield each partition's longest gap, and the gap that was still open when the workload ended, if any.
 
-    A gap lasts while some client waits for the partition and none receives an ack from it. A client waits
-    from the start of an operation until its ack or, without one, until its next operation. In between, it is
-    searching for the partition's leader, which the history does not record.
+    A gap lasts while some client waits for the partition and none receives an ack from it. A client waits from
+    the start of an operation until its ack or, if it gets no ack, until its next operation. In between, the
+    client is searching for the partition's leader, which the history does not record.
     """
     ops = history.ops
     by_process = np.argsort(ops.process, kind="stable")
@@ -205,7 +205,7 @@ def _partition_gaps(
 def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
     """Return, for each moment, the first time from then on at which an operation was in flight.
 
-    That is the moment itself if one was already in flight, and NEVER if none follows.
+    That is the moment itself if an operation was already in flight, and NEVER if none follows.
     """
     ops = history.ops
     invoked, completed = ops.invoke_ns[writes], ops.complete_ns[writes]

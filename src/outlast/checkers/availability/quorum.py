@@ -33,14 +33,14 @@ TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
     "process_stop": {},
     "stop_all_start_all": {},
 }
-"""The faults that cut each of their targets off from all other nodes, with the parameters that this requires."""
+"""The faults that cut their targets off from all other nodes, each with the parameters that it needs to do so."""
 
 
 def windows_without_majority(history: History) -> list[tuple[int, int]]:
     """Return the (start, end) periods, in nanoseconds, in which faults had removed at least half of the nodes.
 
-    Only faults that took effect count. A period begins once the last of them has been injected, and ends when
-    the first of them ends or begins to be healed. The nodes are all those that were observed or that the
+    Only faults that took effect count. A period begins once the last of these faults has been injected, and ends
+    when the first of them ends or begins to be healed. The nodes are all those that were observed or that the
     final read compared.
     """
     nodes = {seen.node for seen in history.observations if seen.source == "node"}

@@ -98,9 +98,7 @@ class Rejoin:
 
 
 def operator_help(history: History, nodes: Collection[str]) -> str:
-    """Return a summary clause that lists the operator actions that brought these nodes back, or "" if there
-    were none.
-    """
+    """Return a clause that lists the operator actions that brought these nodes back, or "" if there were none."""
     actions = [
         action
         for action in history.operator_actions
@@ -128,7 +126,7 @@ def _not_back(history: History, node: str) -> Evidence:
 def back_in_service(
     observations: Sequence[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
 ) -> int | None:
-    """Return when a node was first both following and attached to its load balancer.
+    """Return when a node was first both following the primary and attached to its load balancer.
 
     The result is None if that did not happen before ``until_ns``.
     """
@@ -239,7 +237,7 @@ def _is_hit_again(history: History, fault: FaultRecord, node: str) -> bool:
 
 
 def _later(history: History, fault: FaultRecord, node: str) -> Iterator[FaultRecord]:
-    """Yield the faults that hit the node after this one was healed."""
+    """Yield the faults that hit the node after ``fault`` was healed."""
     assert fault.healed_ns is not None
     for other in history.faults:
         if node in other.targets and other.started_ns >= fault.healed_ns:

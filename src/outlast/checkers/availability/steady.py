@@ -19,10 +19,10 @@ from outlast.history.wording import percent_beside
 from outlast.units import NS_PER_S
 
 GRACE_S: Final = 1.0
-"""How long after the first acknowledgement the backlog of operations is still attributed to the fault."""
+"""How long a fault's window lasts beyond the first ack after the fault, so that the clients can clear their backlog."""
 
 QUIET_MIN_S: Final = 3.0
-"""The minimum total time between faults that is needed to measure throughput."""
+"""The minimum total time without a fault, in seconds, that is needed to measure throughput."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,13 +17,13 @@ from outlast.history.op import UNSENT, Outcome
 from outlast.units import NS_PER_S
 
 CLIENT_GRACE_S: Final = 1.0
-"""How long after a fault is healed an error is still attributed to it.
+"""How long after a fault is healed a client's error is still attributed to that fault.
 
 A client that was refused during the fault reports the error only after its pause, and then tries again.
 """
 
 WARM_UP_S: Final = 1.0
-"""How long after the workload starts its clients may be too busy to send an operation.
+"""How long after the workload starts an unsent operation does not count as an error.
 
 The workload starts at the first acknowledgement, when the other clients may still be logging in. An error
 from the database counts even during this time.
@@ -60,7 +60,8 @@ class ErrorsOutside:
         grace_ns = int(CLIENT_GRACE_S * NS_PER_S)
         windows = tuple((start, end + grace_ns) for start, end in fault_windows(history))
         begun = outside(ops.invoke_ns, windows)
-        for start, end in windows:  # a long op may begin before a window and end after it
+        # Skip operations that were in flight when a fault began. A long operation may even outlast the window.
+        for start, end in windows:
             begun &= ~((ops.invoke_ns < start) & (ops.complete_ns >= start) & (ops.invoke_ns < end))
         alone = np.flatnonzero(bad & begun)
         excused = int(bad.sum()) - len(alone)

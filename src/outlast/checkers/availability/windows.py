@@ -47,7 +47,8 @@ def _settled(history: History, healed_ns: int, lag_max_s: float) -> int:
             late.discard(seen.node)
         else:
             late.add(seen.node)
-        # One of the nodes may be the primary now, which reports no lag for itself, so all but one are enough.
+        # One former standby may have become the primary, which reports no lag for itself. It is therefore enough if
+        # all nodes but one are streaming.
         if len(streaming) >= len(wanted) - 1 and not late:
             return seen.at_ns
     return min(latest_ns, max(history.end_ns, healed_ns))

@@ -1,4 +1,4 @@
-"""Keeps the suggestions of one report from moving a setting in both directions."""
+"""Keeps a report from suggesting both raising and lowering the same setting."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ class _Directions:
     lowered: set[str] = field(default_factory=set)
 
     def opposes(self, advice: RemedyPart) -> bool:
-        """Return whether a piece of advice moves one of them the other way."""
+        """Return whether ``advice`` raises a setting that earlier advice lowers, or the reverse."""
         return not (self.raised.isdisjoint(advice.lowers) and self.lowered.isdisjoint(advice.raises))
 
     def adopt(self, advice: RemedyPart) -> None:
-        """Note how a piece of advice moves its settings, unless it is left out."""
+        """Record which settings ``advice`` raises and lowers, unless it contradicts earlier advice."""
         if not self.opposes(advice):
             self.raised.update(advice.raises)
             self.lowered.update(advice.lowers)
 
     def fitted(self, rule: CauseRule) -> CauseRule:
-        """Return a rule without the advice that opposes them."""
+        """Return a copy of ``rule`` without the advice that contradicts earlier advice."""
         if not isinstance(rule.remedy, tuple):
             return rule
         return replace(rule, remedy=tuple(advice for advice in rule.remedy if not self.opposes(advice)))
@@ -41,16 +41,17 @@ class _Directions:
 def explained_consistently(
     diagnostician: Diagnostician, findings: Sequence[Finding], history: History
 ) -> list[Finding]:
-    """Add its cause to each finding, and leave out advice that contradicts the advice for another.
+    """Add a cause to each finding, and omit any advice that contradicts the advice for another finding.
 
-    An unwanted failover decides first, because a quicker failover is no remedy for one that should not happen.
+    The advice for an unwanted failover takes precedence, because a faster failover does not help if the failover
+    should not happen at all.
     """
     explained = [diagnostician.explained(finding, history) for finding in findings]
     directions = _Directions()
     for place in sorted(range(len(findings)), key=lambda place: not _is_unwanted_failover(findings[place])):
         pieces = _advice_for(explained[place], diagnostician.rules, history)
         if any(map(directions.opposes, pieces)):
-            # Without advise, no change of the cluster file repeats what was left out.
+            # Disable ``advise``, or its suggested change to the cluster file would repeat the omitted advice.
             fitted = replace(
                 diagnostician, rules=list(map(directions.fitted, diagnostician.rules)), advise=None
             )
@@ -65,7 +66,7 @@ def _is_unwanted_failover(finding: Finding) -> bool:
 
 
 def _advice_for(finding: Finding, rules: Sequence[CauseRule], history: History) -> list[RemedyPart]:
-    """Return all the advice that a finding's cause has for its symptoms. Several rules may share an ID."""
+    """Return all pieces of advice from the rules that explain a finding's symptoms. Several rules may share an ID."""
     named = [rule for rule in rules if finding.cause and rule.id == finding.cause.rule]
     if not named:
         return []

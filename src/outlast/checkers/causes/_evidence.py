@@ -10,9 +10,8 @@ class QuotedLine:
     """A log line that is quoted in a cause.
 
     Attributes:
-        at_s: When it was logged, in seconds since the workload started.
-        times: How many lines differed from it only in their numbers, including itself. It was the first of
-            them.
+        at_s: When the line was logged, in seconds since the workload started.
+        times: How often the line was logged, ignoring differences in numbers. ``text`` is the first occurrence.
     """
 
     at_s: float

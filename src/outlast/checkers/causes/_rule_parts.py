@@ -1,4 +1,4 @@
-"""The parts of a rule in ``causes.yaml``: line patterns, pieces of advice, and the reasons of standbys."""
+"""The parts of a rule in ``causes.yaml``: line patterns, pieces of advice, and reasons for not promoting a standby."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ class LinePattern:
             ``ending``, on each target), ``client`` (the errors of operations, and of new connections if the finding is
             about them), ``processes`` (what PostgreSQL's processes are waiting for) and ``finding`` (the
             finding's summary).
-        match: The regular expression to search for in each line. The rule's sentences can use its named
-            groups. A group named ``node`` must match the subject's name, possibly with underscores in place
-            of punctuation. A group named ``setting_NAME`` must match the value of that setting. A group whose
-            name starts with ``without_node`` is a list of names that must not include the subject's.
+        match: The regular expression to search for in each line. The rule's message templates can use its named
+            groups. A group named ``node`` must match the subject's name, possibly with underscores in place of
+            punctuation. A group named ``setting_NAME`` must match the value of that setting. A group whose name
+            starts with ``without_node`` is a list of names that must not include the subject's.
         node: Whose log to search. The ``subject`` is the node that the finding is about, or the primary at
             the start of the finding's period. ``other`` is any other member, and ``monitor``, ``dcs`` and
             ``proxy`` are the members of that kind. ``all-standbys`` requires the line on every standby at the
@@ -61,8 +61,9 @@ class RemedyPart:
 
     Attributes:
         risk: How following the advice can lose data or cause downtime, or ``none``.
-        raises: The settings that it raises and that other advice lowers. A report moves each in one direction only.
-        lowers: Likewise, the settings that it lowers.
+        raises: The settings that this advice raises and that other advice lowers. A report suggests only one
+            direction for each setting.
+        lowers: The settings that this advice lowers and that other advice raises.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}

@@ -37,7 +37,7 @@ class LogSearch:
     def matched(
         self, when: Sequence[LinePattern], unless: Sequence[LinePattern]
     ) -> tuple[list[Said], dict[str, str]] | None:
-        """Return a line for each pattern of ``when``, and the values that a rule's sentences can use.
+        """Return a matching log line for each pattern of ``when``, and the values for the rule's message templates.
 
         The result is None if a pattern of ``when`` does not match, or one of ``unless`` does.
         """
@@ -58,7 +58,7 @@ class LogSearch:
         return None if any(map(self._first, unless)) else (proof, values)
 
     def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
-        """Return the rule's cause if all its ``when`` patterns match and none of its ``unless`` patterns does."""
+        """Return the rule's cause if all its ``when`` patterns match and no ``unless`` pattern does, or else None."""
         if (matched := self.matched(rule.when, rule.unless)) is None:
             return None
         proof, values = matched
@@ -75,7 +75,7 @@ class LogSearch:
         return found[0].at_ns if found else None
 
     def waited_s(self, rule: CauseRule) -> float:
-        """Return the longest time within the symptom's period for which one of the rule's timer lines lasted.
+        """Return for how many seconds of the symptom's period the longest match of a ``timer`` pattern lasted.
 
         A fault that continued after an outage had ended is ignored, because it is not what the clients waited
         for.
@@ -122,7 +122,10 @@ class LogSearch:
         return min(matching, key=lambda found: found[0].at_ns)
 
     def _fits_subject(self, match: re.Match[str]) -> bool:
-        """Check the groups ``node`` and ``without_node``. The manager may have its own name for a host."""
+        """Return whether the regex groups ``node`` and ``without_node`` agree with the node that the symptom is about.
+
+        The node may appear under its host name or under the cluster manager's name for it.
+        """
         node, groups = self.symptom.node, match.groupdict()
         spellings = (node.lower(), self.settings.get(f"member.{node}", node).lower())
         names = {*spellings, *(re.sub(r"\W", "_", name) for name in spellings)}
@@ -148,7 +151,7 @@ class LogSearch:
 
 
 def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
-    """Yield one line for each period in which all the nodes were logging one of these lines."""
+    """Yield one log line for each period in which every one of ``nodes`` was repeating one of ``lines``."""
     for line in lines:
         current = [other for other in lines if other.at_ns <= line.at_ns <= other.last_ns]
         if {other.node for other in current} == nodes:

@@ -36,8 +36,8 @@ def remedy_text(
         remedy: A rule's remedy.
         settings: The run's settings.
         is_complete: Whether a missing setting is known to be unset. Otherwise its value is unknown. Pieces of
-            advice may contradict each other, so of those that depend on an unknown setting, only the first is
-            given, with a caveat.
+            advice may contradict each other, so only the first piece that depends on an unknown setting is given,
+            with a caveat.
     """
     if remedy is None or isinstance(remedy, str):
         return remedy

@@ -11,8 +11,8 @@ class StalePromotion(NamedTuple):
     """The promotion of a node that had never been on the cluster's newest timeline.
 
     Attributes:
-        at_ns: When a probe first saw it as a primary.
-        reached: The newest timeline that it had been on until then.
+        at_ns: When a probe first saw the node as a primary.
+        reached: The newest timeline that the node had been on until then.
     """
 
     node: str

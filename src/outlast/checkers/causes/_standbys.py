@@ -24,11 +24,11 @@ UNKNOWN: Final = "unknown"
 def standby_reasons(
     search: LogSearch, rules: Sequence[StandbyRule], detection: LinePattern | None, history: History
 ) -> tuple[StandbyReason, ...]:
-    """Return a reason for each standby, or () if a failover happened or none was called for.
+    """Return why each standby was not promoted, or () if a failover happened or was not needed.
 
     Args:
         search: The search for the cause of a symptom whose subject is the primary.
-        rules: The manager's reasons. Without any, the result is ().
+        rules: The rules that recognise why the manager skips a standby. If there are none, the result is ().
         detection: The line that shows that the manager declared the primary failed.
     """
     symptom = search.symptom
@@ -43,7 +43,8 @@ def standby_reasons(
     lines = [line for line in search.lines if line.at_ns <= period.end_ns]
     reasons = []
     for node, roles in sorted(_late_roles(period, history).items()):
-        if node == period.node or set(roles) == {"primary"}:  # such as a witness, which has its own database
+        # Skip the old primary, and any node that is only ever a primary, such as a witness with its own database.
+        if node == period.node or set(roles) == {"primary"}:
             continue
         own = replace(search, symptom=replace(period, node=node), lines=lines)
         reasons.append(_reason(own, rules, history, is_down=not any(roles)))
@@ -52,18 +53,21 @@ def standby_reasons(
 
 
 def fits_reasons(wanted: Sequence[str], reasons: Sequence[StandbyReason]) -> bool:
-    """Return whether the standbys' reasons meet the ``standbys`` condition of a cause rule."""
+    """Return whether the reasons why standbys were not promoted meet a cause rule's ``standbys`` condition."""
     found = {reason.rule for reason in reasons}
     return not wanted or (wanted[0] in found and found.issubset(wanted))
 
 
 def are_known(reasons: Sequence[StandbyReason]) -> bool:
-    """Return whether there are standbys, and each has a known reason."""
+    """Return whether ``reasons`` is not empty and a rule explains why each standby was not promoted."""
     return bool(reasons) and all(reason.rule != UNKNOWN for reason in reasons)
 
 
 def with_reasons(cause: Cause, reasons: tuple[StandbyReason, ...], rules: Sequence[StandbyRule]) -> Cause:
-    """Add the standbys' reasons to a cause, and their remedies unless it has its own."""
+    """Add to a cause why each standby was not promoted.
+
+    If the cause has no remedy, add the remedies for those reasons.
+    """
     cause = replace(cause, standbys=reasons)
     remedies, risks = [], []
     for rule in rules:
@@ -90,7 +94,7 @@ def _unaided_until_ns(symptom: Symptom, history: History) -> int:
 
 
 def _late_roles(period: Symptom, history: History) -> dict[str, list[str]]:
-    """Return the roles that each node had from the middle of a period to its end."""
+    """Return the roles that the probes saw for each node, from the middle of a symptom's period to its end."""
     halfway_ns = (period.start_ns + period.end_ns) // 2
     roles: dict[str, list[str]] = defaultdict(list)
     for seen in sorted(history.observations, key=lambda seen: seen.at_ns):

@@ -35,7 +35,7 @@ class Cause(Documented):
         sentence: The cause in one sentence.
         lines: The decisive log lines, in time order. If no rule matched, the first notable lines in the
             finding's period.
-        remedy: The setting that is known to help, or None.
+        remedy: Advice that is known to help, or None.
         permanent: True if an overloaded machine cannot have produced this cause.
         change: The remedy as settings for this run's cluster, or None if it has no such form. No run has
             verified it.

@@ -75,7 +75,7 @@ class Diagnostician:
         if finding.verdict is Verdict.PASS or (finding.cause and finding.cause.rule in PROGRAM_CAUSES):
             return finding
         if finding.name == STILL_WORKS:
-            return finding  # its probes have named the cause
+            return finding  # this check sets its own cause
         try:
             cause = self.cause_of(finding, history)
         except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
@@ -169,7 +169,7 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
 
 
 def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
-    """Yield the warnings and errors that first appear in a symptom's period, in time order and without repeats."""
+    """Yield the warnings and errors that were logged in a symptom's period, in time order and without repeats."""
     known = set()
     for line in sorted(history.said, key=lambda line: line.at_ns):
         text = re.sub(r"\d+", "", line.text)

@@ -25,7 +25,8 @@ PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
 """The minimum time that clients must take to reach a working primary for the route to count as slow.
 
-That time must also be at least a third of the outage, unless a failover happened and the outage never ended.
+The clients' delay must also be at least a third of the outage, unless a failover happened and the outage never
+ended.
 """
 
 
@@ -42,7 +43,7 @@ class Symptom:
         facts: What the probes saw in that period.
         outcome: A clause about which node ended up as the primary.
         serving_ns: When a node was promoted or the primary came back, or 0 if neither happened.
-        stale_node: With the fact ``stale-node-promoted``, that node.
+        stale_node: The node that was promoted after missing a failover, if ``facts`` has ``stale-node-promoted``.
     """
 
     kind: SymptomKind
@@ -72,7 +73,8 @@ def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
         return []
     symptom = _about_primary("outage", history, *window, has_ended=has_ended)
     for stale in stale_promotions(history):
-        # The outage includes the time of the discarded timeline, because its writes were lost.
+        # A later promotion of a stale node discards the intermediate timeline. The writes on that timeline are
+        # lost, so its whole lifetime is part of the outage.
         if 0 < symptom.serving_ns < stale.at_ns <= symptom.end_ns + NS_PER_S:
             return [_with_stale_node(symptom, stale)]
     return [symptom]
@@ -159,10 +161,11 @@ def _about_primary(
     if not earlier:
         return Symptom(kind, "", start_ns, end_ns, outcome="no primary was observed")
     old = max(earlier, key=lambda seen: (seen.timeline, seen.at_ns))
-    # A probe may see a promotion only after the first client has.
+    # Allow an extra second, because a client may reach the new primary before a probe sees the promotion.
     during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + (NS_PER_S if has_ended else 0)]
     facts: set[Fact] = set()
-    # A standby can become a primary without a new timeline, and some clusters do not show theirs.
+    # Use the earlier roles as well as the timelines to detect a promotion. A standby can become a primary without a
+    # new timeline, and some clusters do not report timelines.
     roles = {seen.node: seen.role for seen in probes if seen.at_ns <= start_ns and seen.role}
     others = (
         seen
@@ -222,7 +225,7 @@ def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> b
 
 
 def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
-    """Return a symptom for the first promotion that a finding objects to.
+    """Return a symptom for the first promotion that a finding reports as unwanted.
 
     Its period ends with the promotion. It starts with the last fault before it or, if there was none, with
     the first sample of a primary.
@@ -305,7 +308,7 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
             facts.add("old-primary-returned")
     symptom = replace(symptom, node=ops.node_name(first) or symptom.node, facts=frozenset(facts))
     for stale in stale_promotions(history):
-        # The stale node's new timeline can get the number of the one that it missed.
+        # The stale node's new timeline can have the same number as the timeline that the node missed.
         is_own_write = kind == "two-writers" and stale.node == symptom.node
         if stale.reached < timeline and (at_ns < stale.at_ns or is_own_write):
             return [_with_stale_node(replace(symptom, end_ns=stale.at_ns), stale)]
@@ -313,7 +316,10 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
 
 
 def _with_stale_node(symptom: Symptom, stale: StalePromotion) -> Symptom:
-    """Add the fact ``stale-node-promoted``. The clients did reach the primary whose writes that promotion discarded."""
+    """Add the fact ``stale-node-promoted`` to a symptom, and remove the facts that blame the route.
+
+    The clients did reach a primary, but the promotion of the stale node discarded that primary's writes.
+    """
     facts: set[Fact] = {fact for fact in symptom.facts if fact not in ("slow-route", "clients-hung")}
     facts.add("stale-node-promoted")
     return replace(symptom, facts=frozenset(facts), stale_node=stale.node)

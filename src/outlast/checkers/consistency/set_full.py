@@ -120,8 +120,8 @@ class _Set:
         begun: When the element's first add was invoked.
         known: When the element was first known to be in the set.
         removed: When its first remove was invoked.
-        present: The latest completion of a read that saw it, or −1.
-        absent: The latest invocation of a read that missed it after it was known, or −1.
+        present: The latest completion of a read that saw the element, or −1.
+        absent: The latest invocation of a read that missed the element after it was known, or −1.
         by: The index of the read that ``absent`` refers to.
         unexpected: The elements that were read without having been added, each with a read that returned it.
         twice: The elements that one read returned more than once, each with such a read.
@@ -140,7 +140,7 @@ class _Set:
     @classmethod
     def of(cls, ops: Ops, changes: I64) -> _Set:
         codes: dict[Hashable, int] = {}
-        times: list[list[int]] = []  # begun, known, removed
+        times: list[list[int]] = []  # for each element: [begun, known, removed]
         for op in changes.tolist():
             if ops.outcome[op] == int(Outcome.FAIL):
                 continue

@@ -30,7 +30,7 @@ from outlast.units import NS_PER_S
 
 ADD: Final = "add"
 WITHOUT_FAILOVER: Final = "without_failover"
-"""A key in the details of the evidence. It is True if one node was the primary throughout the run."""
+"""The key in the evidence details for whether one node was the primary throughout the run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +95,7 @@ def staleness_evidence(history: History, nodes: list[NodeStaleness]) -> tuple[Ev
 
 
 def _missed_the_standbys(history: History, reads: Mask) -> bool:
-    """Return whether there were standbys, and each read is known to have come from a primary."""
+    """Return whether the cluster had standbys, but every read appears to have been served by a primary."""
     samples = sorted(
         (seen for seen in history.observations if seen.source == "node" and seen.role),
         key=lambda seen: seen.at_ns,
@@ -107,7 +107,8 @@ def _missed_the_standbys(history: History, reads: Mask) -> bool:
         own = [seen for seen in samples if code >= 0 and seen.node == ops.node_names[code]]
         if not own:
             return False
-        # A change of role is sampled late, so a read counts only if it lies between two samples of a standby.
+        # A change of role is sampled late, so a read counts as served by a standby only if the node was a standby
+        # in the samples before and after the read.
         moments_ns = ops.complete_ns[reads & (ops.node == code)]
         for place in np.unique(np.searchsorted([seen.at_ns for seen in own], moments_ns)).tolist():
             if all(seen.role != "primary" for seen in own[max(0, place - 1) : place + 1]):

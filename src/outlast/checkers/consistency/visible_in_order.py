@@ -26,7 +26,10 @@ _EVIDENCE_MAX = 8
 
 @dataclass(frozen=True, slots=True)
 class Comments:
-    """Checks that a read that returns a write also returns every write that was acknowledged before that one began."""
+    """Checks that writes become visible in real-time order.
+
+    If a read returns a write W, it must also return every write that was acknowledged before W began.
+    """
 
     name: ClassVar[str] = "comments"
 

@@ -119,7 +119,7 @@ class LostCause:
     def branched_before(self, op: int) -> tuple[int, int] | None:
         """Return the (timeline, LSN) at which the surviving history forked from an operation's timeline.
 
-        The result is None unless the fork came before the operation.
+        The result is None unless the fork came before the operation's LSN.
         """
         timeline, lsn = int(self._history.ops.timeline[op]), int(self._history.ops.lsn[op])
         starts = sorted(self._history.final.timeline_starts) if self._history.final is not None else []

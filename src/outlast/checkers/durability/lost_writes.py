@@ -35,7 +35,7 @@ class LostWrites:
 
     The anomalies are:
 
-    - ``lost``: The write was acknowledged and is missing. The check fails above ``limit``.
+    - ``lost``: The write was acknowledged and is missing. The check fails if more than ``limit`` writes are lost.
     - ``local_lost``: The write was committed only locally, with a warning, and is missing. This is reported,
       but fails the check only if ``local_limit`` is set and exceeded.
     - ``failed_but_present``: The write definitely failed, but is present.

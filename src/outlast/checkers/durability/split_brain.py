@@ -24,7 +24,7 @@ from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S
 
 _PAUSE_NS: Final = 2 * NS_PER_S
-"""A node is considered to accept writes continuously if its acknowledgements are at most this far apart."""
+"""The longest gap between a node's acknowledgements for which the node still counts as accepting writes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class SplitBrain:
     The anomalies are:
 
     - ``two_writers``: A late ack, which is a write that was acknowledged on an older timeline although it was
-      sent after a newer timeline had acknowledged one. A write that was already in flight does not count,
+      sent after a newer timeline had acknowledged a write. A write that was already in flight does not count,
       because it may have committed first.
     - ``same_timeline``: More than one node acknowledged writes on the same timeline, so a copy was opened for
       writing without a promotion.
@@ -54,8 +54,8 @@ class SplitBrain:
         """Report the duration of the split brain, ``two_writers_s``. O(n · timelines) time, O(n) memory.
 
         The duration is the length of the union of two kinds of period. For each node and older timeline, one
-        period runs from the invocation of its first late write to its last late ack. The others are the
-        periods in which several nodes acknowledged writes on one timeline.
+        period runs from the invocation of its first late write to its last late ack (see the class docstring for
+        "late"). The second kind are the periods in which several nodes acknowledged writes on one timeline.
 
         The verdict is ``invalid`` if nothing was acknowledged. It is ``unknown`` if an ack has no timeline
         and nothing else fails the check.
@@ -111,7 +111,8 @@ class SplitBrain:
 class TwoWriters:
     """A period in which a node kept acknowledging writes on an old timeline.
 
-    It runs from the invocation of the node's first late write to its last late ack.
+    The period covers the node's *late* writes, which were sent after a newer timeline had acknowledged a write.
+    It runs from the invocation of the first late write to the ack of the last.
     """
 
     node: str
@@ -172,7 +173,11 @@ def _between(history: History, acks: I64, unnamed: I64) -> list[tuple[str, tuple
 
 
 def _is_concurrent(history: History, acks: I64, late: I64) -> bool:
-    """Return whether a newer timeline acknowledged writes between the late ones, or shortly before and after one."""
+    """Return whether the old and the new primary were accepting writes at the same time.
+
+    That is so if another node acknowledged a write on a newer timeline between two of the ``late`` writes, or
+    both shortly before and shortly after one of them.
+    """
     ops = history.ops
     for number in np.unique(ops.timeline[late]).tolist():
         mine = late[ops.timeline[late] == number]
@@ -204,7 +209,10 @@ def _summary(what: str, late: int, value: float, shared: int, between: int) -> s
 
 
 def _late_acks(history: History, acks: I64) -> tuple[I64, I64]:
-    """Return the indices of the late acks and, for each, the index of the first ack on any newer timeline."""
+    """Return the indices of the late acks and, for each, the index of the first ack on any newer timeline.
+
+    An ack is late if its write was sent after a newer timeline had acknowledged a write.
+    """
     ops = history.ops
     timeline = ops.timeline[acks]
     late: list[I64] = []

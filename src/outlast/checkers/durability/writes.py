@@ -35,7 +35,7 @@ def requests_of(history: History, workload: str) -> Mask:
 def durable_acks_of(history: History, workload: str, *, lasting: bool = True) -> Mask:
     """Return the mask of the application's acknowledged writes that survived.
 
-    All of them count as surviving if ``lasting`` is False or there is no final read.
+    All acknowledged writes count as surviving if ``lasting`` is False or there is no final read.
     """
     acks = requests_of(history, workload) & history.ops.outcome_is(Outcome.OK)
     values = final_values(history, workload) if lasting else None

@@ -1,4 +1,4 @@
-"""Decides linearizability without a search for keys that hold a text and support put, append and get.
+"""Decides linearizability without a search for keys that hold a string (a *text*) and support put, append and get.
 
 This works if each text that a get returned shows which operations built it. An append that some get observed
 then acts as a compare-and-set from the previous write to itself, and a put acts as a write. An append that no
@@ -48,13 +48,13 @@ class _AmbiguousError(Exception):
 
 
 class _Way(NamedTuple):
-    """One way in which a text can have been built.
+    """One sequence of a put and appends that can have produced a string, stored as a linked list.
 
     Attributes:
         place: The row of the last write, or ``_NOBODY`` for the initial text.
         before: How the text that this write appended to was built. It is None for a put or the initial text.
         since: The earliest time at which the key can have held the text.
-        until: The latest such time.
+        until: The latest time at which the key can have held the text.
     """
 
     place: int
@@ -64,7 +64,7 @@ class _Way(NamedTuple):
 
 
 class _Key:
-    """The writes of one key, and the ways in which they can have built a text."""
+    """The puts and appends on one key, indexed to find which sequences of them can have produced a given string."""
 
     def __init__(self, ops: list[_Op], initial: Hashable) -> None:
         writes = [op for op in ops if op[1] != "get"]
@@ -83,7 +83,7 @@ class _Key:
         self._known: dict[str, list[_Way]] = {}
 
     def ways(self, text: str, depth: int = 0) -> list[_Way]:
-        """Return the ways to build a text that real time allows.
+        """Return each sequence of writes that can have produced ``text`` without violating real-time order.
 
         Raise _AmbiguousError if there are too many to trace.
         """
@@ -106,7 +106,7 @@ class _Key:
 
 
 def appends(model: Model, ops: Ops) -> Decision:
-    """Decide the keys for which every text that was read can have been built in only one way."""
+    """Decide linearizability for each key whose reads can each be explained by only one sequence of writes."""
     said = intervals(model, ops)
     said = said.only(~ops.f_is("get")[said.op] | (said.acked & (said.value != UNSAID)))
     texts = {code: text for text, code in said.values.others.items() if isinstance(text, str)}

@@ -29,7 +29,7 @@ _TEST = "ordering the sets that were read"
 
 
 def chain(model: Model, ops: Ops) -> Decision:
-    """Decide the sets from which nothing is removed."""
+    """Decide linearizability for each set from which nothing is removed."""
     mask = np.zeros(len(ops), dtype=np.bool_)
     happened = np.flatnonzero(ops.outcome != int(Outcome.FAIL))
     removes = ops.f_is("remove")
@@ -43,7 +43,7 @@ def chain(model: Model, ops: Ops) -> Decision:
 
 
 class _AddOnly:
-    """Checks one set.
+    """The linearizability test for one grow-only set.
 
     Reads are decoded one at a time, because their total size is quadratic in the size of the set.
 
@@ -147,7 +147,7 @@ class _AddOnly:
         return next((late for late in unseen if late is not None), None)
 
     def _late(self, element: Hashable, latest: tuple[int, int]) -> Violation | None:
-        """Return a violation if an element's add was acknowledged before ``latest``, which it must follow, began."""
+        """Return a violation if an element's add must follow the operation ``latest``, but ended before that began."""
         end, add = self.ended.get(element, (NEVER, -1))
         if end > latest[0]:
             return None

@@ -39,31 +39,39 @@ from outlast.history.op import NEVER, NONE, Ops, Outcome
 from outlast.history.wording import plural
 
 _SLICE_STEPS = 20_000
-"""The number of configurations to explore between checks of the deadline and memory use. It takes about 60 ms."""
+"""The number of search steps between checks of the deadline and of memory use. They take about 60 ms."""
 
 
 _EXPLAINED_OPS = 20_000
-"""When a polynomial test finds a violation, objects up to this size are also searched for a better explanation."""
+"""The largest object, in operations, that is searched for a better explanation of a polynomial test's violation."""
 
 _EXPLAIN_STEPS = 200
-"""That search may explore this many configurations, plus two per operation."""
+"""The base step budget of the short search that tries to explain a violation that a polynomial test found.
+
+The search may take two more steps for each operation.
+
+The search may explore two more for each operation.
+"""
 
 RIVALS: Final[dict[str, tuple[str, Callable[[ObjectHistory], Rival | None]]]] = {
     "queue": ("pairing enqueues with dequeues", search_pairs),
     **dict.fromkeys(("register", "cas-register", "multi-register", "set"), ("a SAT solver", solve)),
 }
-"""For each model, the rival algorithm's name for messages and the function that starts it."""
+"""For each model, a second algorithm that races the general search: its name for messages, and its factory."""
 
 _HARD_STEPS = 5
-"""A rival is started once the search has explored this many configurations per linearized operation."""
+"""The number of configurations per linearized operation at which the search is slow enough to start a rival."""
 
 
 @dataclass(frozen=True, slots=True)
 class Linearizable:
     """Checks that a history is linearizable.
 
-    ``model`` names one of ``MODELS``, unless ``spec`` supplies a custom model. ``initial`` is a frozen value that
-    replaces the model's initial state. ``memory_bytes_max`` limits the caches of all searches together.
+    Attributes:
+        model: The name of one of ``MODELS``. It is ignored if ``spec`` is set.
+        memory_bytes_max: The memory limit for the caches of all searches together.
+        initial: A hashable value that replaces the model's initial state, or None.
+        spec: A custom model, or None.
     """
 
     model: str = "register"
@@ -90,8 +98,8 @@ class Linearizable:
             if self.initial is not None:
                 model = replace(model, initial=self.initial)
             if model.name == "queue" and "drain" in ops.f_names:
-                # A drain is many dequeues in one operation. ``TotalQueue`` checks it and the operations after
-                # it.
+                # A drain is many dequeues in one operation, which the queue model cannot express. Check only the
+                # history before the first drain; ``TotalQueue`` checks the rest.
                 ops = ops.until(int(ops.invoke_pos[ops.f_is("drain")].min(initial=NEVER)))
             refuse_unknown_functions(model, ops)
             decision = decide(model, ops)
@@ -180,11 +188,11 @@ def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evid
 
 @dataclass(slots=True)
 class _Race:
-    """An object's search and the rival algorithm that competes with it.
+    """The general search for one object, together with a second algorithm (the *rival*) that races it.
 
     Attributes:
         winner: The rival's name if it answered first, or else "".
-        unexplained: The rival's answer, which is the operations that no order explains.
+        unexplained: The operations whose results no order explains, according to the rival.
         rival_bytes: The memory that the rival uses.
     """
 
@@ -195,7 +203,10 @@ class _Race:
     _rival: Rival | None = None
     _rival_asked: bool = False
     _lead_s: float = 0.0
-    """How much more CPU time the search has used than its rival. The rival is paused while this is negative."""
+    """How much more CPU time the search has used than the rival algorithm.
+
+    The rival is paused while this is negative.
+    """
 
     def run(self) -> bool | None:
         """Run a slice of the search and of its rival.
@@ -241,7 +252,7 @@ def _search(races: list[_Race], deadline: int, memory_bytes_max: int) -> tuple[_
             return current, None
         if verdict is None:
             waiting.append(current)
-            held = current.history.automaton.memory_bytes  # All objects share one automaton.
+            held = current.history.automaton.memory_bytes  # all objects share one automaton, so count it once
             held += sum(race.history.search.memory_bytes for race in waiting)
             if held > memory_bytes_max:
                 return current, f"the memory limit of {memory_bytes_max >> 20} MiB was reached"

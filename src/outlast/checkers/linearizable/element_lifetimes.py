@@ -19,14 +19,15 @@ class Stays:
     """The lifetime of each element, for all objects whose elements are each inserted once.
 
     Attributes:
-        into: For each element, the row in ``ops`` of the operation that inserted it.
-        out: The row of the operation that removed it, or −1 if the element is missing, which means never
-            removed.
+        into: For each element, the row in ``ops`` of the operation that inserted the element.
+        out: The row of the operation that removed the element, or −1 if no acknowledged operation did. Such an
+            element is called *missing*.
         into_begin, into_end: When the insertion was invoked and completed.
         out_begin, out_end: When the removal was invoked and completed. For a missing element, both are after
             all other events of its object.
         empties: The rows of the operations that returned "empty".
-        crashed: The rows of the crashed removals, each of which may have removed any one element.
+        crashed: The rows of the removals with an unknown outcome (*crashed*), each of which may have removed any
+            one element.
         undecided: For each object, whether it is left to the search, for example because an element was
             inserted twice.
     """
@@ -61,7 +62,7 @@ class Stays:
             return wrong
         puts_kept = puts & (all_ops.acked | np.isin(cell, cell[taken]))
         undecided = np.zeros(len(all_ops.first), dtype=np.bool_)
-        # Removing nil looks the same as "empty".
+        # If nil was inserted, leave the object to the search: removing nil looks the same as finding the object empty.
         undecided[all_ops.key[puts & (all_ops.value <= NIL)]] = True
         undecided[all_ops.key[twice(cell, puts_kept)]] = True
         here = ~undecided[all_ops.key]

@@ -61,7 +61,7 @@ def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
 
 
 def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ...], method: str) -> Evidence:
-    """Return the evidence for a violation that a rival algorithm found.
+    """Return the evidence for a violation that was found by a rival: an algorithm that races the general search.
 
     Args:
         unexplained: The operations that no order explains, according to the rival.
@@ -84,9 +84,10 @@ def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ..
 
 
 def _prefix_linearization(culprit: ObjectHistory, deadline: int) -> list[tuple[int, int]]:
-    """Return one linearization of the operations that completed before the blocked one, as (index, call) pairs.
+    """Return one linearization of the operations that completed before the search's dead end.
 
-    The list is empty if none is found within the step budget and the deadline.
+    Each item is (history index, call code). The list is empty if none is found within the step budget and the
+    deadline.
     """
     search = culprit.search
     end = bisect.bisect_left(search.invoked, search.furthest, hi=len(culprit.ops))

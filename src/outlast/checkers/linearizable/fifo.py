@@ -3,14 +3,14 @@
 Such a queue is linearizable if all of the following hold:
 
 - Each element is dequeued at most once, and not before it is enqueued.
-- No two elements are out of order. They are if a was enqueued before b, and b was dequeued before a or a was
-  never dequeued.
+- No two elements are out of order. Elements a and b are out of order if a was enqueued before b, and b was
+  dequeued before a or a was never dequeued.
 - During each dequeue that returned "empty", there is a moment at which no element is certainly in the queue.
 
-A crashed enqueue whose element was never dequeued can be ignored. A crashed dequeue may have removed any
-element that was never seen again, so missing elements are allowed if enough crashed dequeues began early
-enough. If "empty" results compete for the crashed dequeues, the queue is left to the search. The cost is O(n
-log n).
+An operation has *crashed* if its outcome is unknown. A crashed enqueue whose element was never dequeued can be
+ignored. A crashed dequeue may have removed any element that was never seen again, so missing elements are allowed
+if enough crashed dequeues began early enough. If "empty" results compete for the crashed dequeues, the queue is
+left to the search. The cost is O(n log n).
 
 Sources: Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013); Bouajjani,
 Emmi, Enea and Hamza, "On reducing linearizability to state reachability" (ICALP 2015). The handling of
@@ -30,7 +30,10 @@ _TEST = "ordering the uniquely enqueued elements"
 
 
 def fifo(model: Model, ops: Ops) -> Decision:
-    """Decide the queues whose elements were each enqueued once, unless crashed dequeues leave the result open."""
+    """Decide linearizability for each queue whose elements were enqueued only once.
+
+    A queue is left undecided if the result depends on what the dequeues with an unknown outcome removed.
+    """
     stays = Stays.of(ops, intervals(model, ops), "enqueue", "dequeue")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
@@ -45,7 +48,8 @@ def fifo(model: Model, ops: Ops) -> Decision:
 def _due(stays: Stays) -> I64:
     """Return the time by which each element must have been dequeued.
 
-    That is the earliest completion of a dequeue of any element that was certainly enqueued after it.
+    For an element E, that is the earliest completion of a dequeue of any element that was certainly enqueued
+    after E.
     """
     by_begin = np.argsort(stays.into_begin, kind="stable")
     never = int(stays.ops.last.max()) + 1
@@ -54,7 +58,7 @@ def _due(stays: Stays) -> I64:
 
 
 def _wrong_order(stays: Stays, due: I64) -> Violation | None:
-    """Return a violation if an element was dequeued only after one that was enqueued later."""
+    """Return a violation if an element was overtaken: an element that was enqueued after it was dequeued before it."""
     wrong = np.flatnonzero((stays.out >= 0) & (due < stays.out_begin))
     return (
         _overtaken(stays, int(wrong[np.argmin(due[wrong])]), due, "was dequeued later")
@@ -79,13 +83,16 @@ def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
 
 
 def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
-    """Return, for each object in ``key``, how many of its crashed dequeues began before the time in ``wanted``."""
+    """Return, for each object in ``key``, how many unacknowledged dequeues began before its ``wanted`` time."""
     begun = np.sort(stays.ops.begin[stays.crashed])
     return np.searchsorted(begun, wanted) - np.searchsorted(begun, stays.ops.first[key])
 
 
 def _short(stays: Stays, due: I64, missing: Mask) -> I64:
-    """Return the missing elements that too few crashed dequeues began in time to remove."""
+    """Return the never-dequeued elements whose absence the crashed dequeues cannot explain.
+
+    Each such element needs a separate crashed dequeue that began before the element's ``due`` time.
+    """
     key = stays.ops.key[stays.into]
     late = np.flatnonzero(missing & (due < stays.ops.last[key]))
     late = late[np.lexsort((due[late], key[late]))]
@@ -114,8 +121,8 @@ def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
     sure = free < end
     if sure.all():
         return None
-    # The other "empty" results need a crashed dequeue for every missing element that had been enqueued by
-    # then.
+    # Some "empty" results are not explained by the acknowledged dequeues. Each of these needs a crashed dequeue for
+    # every never-dequeued element that had been enqueued by then.
     places = np.arange(len(all_covered))
     object_of = np.maximum(np.searchsorted(ops.first, places, side="right") - 1, 0)
     gone = _in_time(stays, places + 1, object_of)

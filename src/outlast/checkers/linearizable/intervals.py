@@ -98,13 +98,14 @@ class Intervals:
     Attributes:
         op: The operation's index in the history.
         key: The number of its object.
-        begin: Its invocation on the common time axis, on which all recorded events have distinct times.
-        end: Its completion on that axis, or its object's ``last`` if it was not acknowledged.
+        begin: The time of its invocation on the common time axis, on which all recorded events have distinct
+            times.
+        end: The time of its completion, or its object's ``last`` if it was not acknowledged.
         f: Its function, as an index into the history's ``f_names``.
         value: The code of its value, which is NIL, UNSAID or positive.
         expected: The code of the value that a compare-and-set expects, or else UNSAID.
-        odd: Whether it has a form that only the search supports.
-        acked: Whether it was acknowledged.
+        odd: Whether the operation has a form that only the search supports.
+        acked: Whether the operation was acknowledged.
         first: For each object, a time before all its events.
         last: For each object, a time after all its events.
     """
@@ -133,11 +134,14 @@ class Intervals:
         return replace(self, **{each: getattr(self, each)[chosen] for each in columns})
 
     def cell(self, value: I64) -> I64:
-        """Combine each row's object and value code into one number, called a cell. An UNSAID value gives −1."""
+        """Combine each row's object and value code into one number, called a *cell*.
+
+        A value that is unknown gives −1.
+        """
         return np.where(value < 0, -1, self.key * (len(self.values) + 1) + value)
 
     def name(self, cell: int) -> str:
-        """Format the value of a cell for a message."""
+        """Format the value of a cell (see ``cell``) for a message."""
         return self.values.name(cell % (len(self.values) + 1))
 
 
@@ -147,7 +151,7 @@ def intervals(model: Model, ops: Ops) -> Intervals:
     keys, key = np.unique(ops.key[chosen], return_inverse=True)
     order = np.argsort(key, kind="stable")
     chosen, key = chosen[order], key[order]
-    # A crashed operation may take effect at any later time.
+    # An operation with an unknown outcome may take effect at any later time.
     n, never = len(chosen), ops.outcome[chosen] != int(Outcome.OK)
     places = ops.complete_pos[chosen[~never]]
     last = int(max(places.max(initial=0), ops.invoke_pos[chosen].max(initial=0)))
@@ -223,12 +227,15 @@ def _is_small(value: Hashable) -> bool:
 
 
 def functions(ops: Ops, *names: str) -> list[int]:
-    """Return the codes of those named functions that occur in the history."""
+    """Return the function codes for ``names``, omitting names that do not occur in the history."""
     return [code for code, name in enumerate(ops.f_names) if name in names]
 
 
 def twice(cells: I64, among: Mask) -> Mask:
-    """Return the mask of the rows in ``among`` whose cell occurs more than once in ``among``. O(n log n)."""
+    """Return the mask of the rows in ``among`` whose cell occurs more than once in ``among``. O(n log n).
+
+    A cell identifies an object and a value together. See ``Intervals.cell``.
+    """
     found, counts = np.unique(cells[among], return_counts=True)
     if len(found) == int(among.sum()):
         return np.zeros(len(cells), dtype=np.bool_)
@@ -241,7 +248,7 @@ def unheard_of(
     """Return a violation if an operation saw a value before any write of it began. O(n log n).
 
     Args:
-        seen: The cells that were seen, and the rows of the operations that saw them.
+        seen: The cells (see ``Intervals.cell``) that were seen, and the rows of the operations that saw them.
         cells: The cell of each row.
         makers: The mask of the rows that write their cell's value.
         verbs: The verbs for seeing and for writing a value, for the message.

@@ -1,15 +1,16 @@
 """Decides linearizability without a search for stacks in which each element is pushed once.
 
-An element whose push and pop overlap can be pushed and popped at the same instant, so it affects no other.
-Each remaining element has an interval in which it is certainly on the stack, and elements whose intervals
-overlap form a pile. One of them must be at the bottom: its push began before any other push completed, and
-its pop completed after every other pop began. Any element that qualifies can be chosen, because the others
-can move up. The test removes it and checks the rest of the pile in the same way. A pop may return "empty"
-only at a moment when no element is certainly on the stack.
+An element whose push and pop overlap can be pushed and popped at the same instant, so it affects no other
+element. Each remaining element has an interval in which it is certainly on the stack, and elements whose
+intervals overlap form a pile. One element of each pile must be at the bottom: its push began before any other
+push completed, and its pop completed after every other pop began. Any element that qualifies can be chosen,
+because the others can move up. The test removes that element and checks the rest of the pile in the same way. A
+pop may return "empty" only at a moment when no element is certainly on the stack.
 
-A crashed push whose element was never popped can be ignored. Crashed pops are assumed to have removed the
-missing elements, starting with those that block another operation first. If a violation remains, they may
-have removed other elements instead, so the stack is left to the search.
+An operation has *crashed* if its outcome is unknown. A crashed push whose element was never popped can be
+ignored. Crashed pops are assumed to have removed the elements that were never seen again, starting with those
+that block another operation first. If a violation remains, they may have removed other elements instead, so the
+stack is left to the search.
 
 Each level of nesting takes one pass over its pile, so the worst case is O(n²). The test gives up after
 ``_WORK_MAX`` steps.
@@ -33,14 +34,17 @@ from outlast.history.op import I64, Ops
 
 _TEST: Final = "ordering the uniquely pushed elements"
 _WORK_MAX: Final = 300_000_000
-"""The maximum number of element visits, which take about 5 s.
+"""The number of element visits after which the test gives up. That many visits take about 5 s.
 
 A stack that is as deep as the history is long needs a quadratic number of visits.
 """
 
 
 def lifo(model: Model, ops: Ops) -> Decision:
-    """Decide the stacks whose elements were each pushed once, unless crashed pops leave the result open."""
+    """Decide linearizability for each stack whose elements were pushed only once.
+
+    A stack is left undecided if the result depends on what the pops with an unknown outcome removed.
+    """
     stays = Stays.of(ops, intervals(model, ops), "push", "pop")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
@@ -53,10 +57,10 @@ def lifo(model: Model, ops: Ops) -> Decision:
 
 
 def _before_empties(stays: Stays, key: int) -> list[int]:
-    """Assign an object's crashed pops, earliest first, to the missing elements that precede an "empty" result.
+    """Assume that a stack's crashed pops removed the never-popped elements that were pushed before an "empty" result.
 
-    This updates ``stays.out_begin``, and returns the invocation times of the crashed pops that remain
-    unassigned.
+    The earliest pops are assigned first. This updates ``stays.out_begin``, and returns the invocation times of
+    the crashed pops that remain unassigned.
     """
     ops = stays.ops
     pops = np.sort(ops.begin[stays.crashed[ops.key[stays.crashed] == key]])
@@ -83,7 +87,7 @@ def _never_empty(stays: Stays) -> _Found:
 
 
 def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
-    """Yield a violation for each pile in which no element can be at the bottom.
+    """Yield a violation for each pile (a group of overlapping elements) in which no element can be at the bottom.
 
     Args:
         pops: For each object, the invocation times of the crashed pops that are still unassigned.
@@ -108,8 +112,8 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
             bottom = (begin[pile] < end[pile[0]]) & (out_end[pile] > reach[high - 1])
             key = int(stays.ops.key[stays.into[pile[0]]])
             if not bottom.any():
-                # Missing elements may be blocking the first one, which was popped. Let crashed pops remove
-                # them.
+                # The pile's first element may be buried under elements that were never popped. Assume that crashed
+                # pops removed those elements, and try again.
                 missing = pile[out_begin[pile] == stays.ops.last[key]]
                 spare = pops.get(key, [])
                 count = min(

@@ -26,10 +26,10 @@ State = Hashable
 Next = tuple[State] | None
 
 UNKNOWN: Final = Atom("unknown")
-"""The value of a read whose result is unknown."""
+"""The placeholder for the value of a read whose result is unknown."""
 
 _SHORT: Final = 64
-"""Decoded payloads are cached if they are shorter than this many characters."""
+"""The length, in characters, below which a decoded payload is cached."""
 
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 WRITES: Final = frozenset({"w", "write", ":w", ":write"})
@@ -45,11 +45,17 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Model:
-    """A sequential specification: an ``initial`` state, and a ``step`` that applies one of its ``functions``.
+    """A sequential specification: how an object behaves if its operations run one at a time.
 
-    Functions in ``pure`` never change the state, and those in ``matches`` are also legal only if the state equals
-    their value. Those in ``overwrites`` are always legal, and replace the state. ``show`` formats a state for
-    reports. With ``owned``, a call's value identifies its caller.
+    Attributes:
+        initial: The object's initial state.
+        step: Applies a call to a state. It returns ``(next state,)``, or None if the call is illegal.
+        functions: The names of the functions that the object supports.
+        pure: The functions that never change the state.
+        matches: The pure functions that are legal only if the state equals the call's value.
+        overwrites: The functions that are always legal and replace the state.
+        show: Formats a state for reports.
+        owned: Whether a call's value identifies its caller, as for a mutex with an owner.
     """
 
     name: str
@@ -139,7 +145,7 @@ def _owner_mutex(state: Hashable, call: Call) -> Next:
 
 
 def _reentrant_mutex(state: tuple[Hashable, int] | None, call: Call) -> Next:
-    """Apply a call to a mutex that is free once its owner has released it as often as it acquired it."""
+    """Apply a call to a reentrant mutex, which is free once its owner has released every acquisition."""
     if state is None:
         return ((call.value, 1),) if call.f == "acquire" else None
     owner, held = state
@@ -327,7 +333,7 @@ def _decode(model: str, f: str, payload: str) -> Hashable:
         members = frozenset(freeze(item) for item in decoded)
         return members if len(members) == len(decoded) else freeze(decoded)
     if model == "multi-register" and isinstance(decoded, dict):
-        # Knossos writes reads and writes as a map, {register value, …}.
+        # Knossos encodes the value of a read or a write as a map, {register value, …}.
         return tuple((f, map_key(key), freeze(item)) for key, item in decoded.items())
     return freeze(decoded)
 

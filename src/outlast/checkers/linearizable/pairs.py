@@ -30,8 +30,9 @@ class _Configuration(NamedTuple):
     """A state of the search.
 
     Attributes:
-        used: A bit mask of the crashed enqueues that have been used.
-        taken: The number of crashed dequeues that have been used.
+        used: A bit mask of the crashed enqueues (those with an unknown outcome) that are assumed to have taken
+            effect.
+        taken: The number of crashed dequeues that are assumed to have taken effect.
         time: The latest invocation among the linearized operations.
     """
 
@@ -43,10 +44,10 @@ class _Configuration(NamedTuple):
 
 
 def search_pairs(queue: ObjectHistory) -> Rival | None:
-    """Return the search for one queue, or None if it does not apply.
+    """Return the search for one queue, or None if this algorithm cannot handle the queue.
 
-    It does not apply if nil is enqueued, because dequeuing it looks the same as "empty", or if a crashed
-    dequeue has a known value.
+    The algorithm does not apply if nil is enqueued, because dequeuing nil looks the same as "empty", or if a
+    crashed dequeue has a known value.
     """
     spans = queue.spans()
     if any(span.call.f == "enqueue" and span.call.value is None for span in spans):
@@ -106,8 +107,8 @@ class _Pairs:
         with_crashed = []
         for place, span in dequeues:
             value = span.call.value
-            # A dequeue that completes later than an equal one is worth trying only if it began earlier,
-            # because that may allow an "empty" result.
+            # Of two dequeues that return the same value, the one that completes later is worth trying only if it
+            # began earlier, because that may allow an "empty" result.
             if begun.get(value, OPEN) <= max(span.begin, time, enqueue_due) and value in begun:
                 continue
             begun[value] = span.begin

@@ -22,11 +22,13 @@ TESTS: Final[dict[str, Callable[[Model, Ops], Decision]]] = {
     "stack": lifo,
     "set": chain,
 }
-"""The test for each model. A test decides only the objects that it is certain of, and leaves the rest to the search."""
+"""The polynomial-time test for each model. Objects that a test cannot decide are left to the general search."""
 
 
 def decide(model: Model, ops: Ops) -> Decision | None:
-    """Run the model's test. Return None if it has no test or no operation may have taken effect. O(n log n).
+    """Run the model's test. Return None if the model has no test or no operation may have taken effect.
+
+    The cost is O(n log n), except for stacks, where it is O(n²) in the worst case.
 
     Raises:
         ValueError, TypeError: The model does not accept a value.

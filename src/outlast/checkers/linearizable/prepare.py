@@ -22,12 +22,12 @@ from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import Atom, freeze
 
 UNOBSERVED: Final = Atom("a value that is never read")
-"""Replaces the value of a crashed write if no read returns that value and no cas expects it."""
+"""The placeholder value of a write with an unknown outcome, if no read returns its value and no cas expects it."""
 
 
 _STATE_BYTES: Final = 400
 _TRANSITION_BYTES: Final = 100
-"""The memory overhead of a state, excluding its value, and the size of a transition. Measured with CPython 3.11."""
+"""The memory, in bytes, of a state without its value (``_STATE_BYTES``) and of a transition, on CPython 3.11."""
 
 
 class UnknownFunctionError(HistoryError):
@@ -43,7 +43,7 @@ class Automaton:
         n_pure: The number of pure calls.
         states: The states, indexed by code. The initial state has code 0.
         rows: The transition table. See ``Search``.
-        targets: Shortcuts for the table. See ``Search``.
+        targets: For each call, a state that saves a lookup in ``rows``, or ILLEGAL. See ``Search``.
     """
 
     model: Model
@@ -105,7 +105,7 @@ class Span(NamedTuple):
 
     Attributes:
         begin: The event position of its invocation.
-        end: The event position of its completion, or OPEN if it crashed.
+        end: The event position of its completion, or OPEN if its outcome is unknown.
         op: Its index in the history.
     """
 
@@ -139,7 +139,7 @@ class ObjectHistory:
     automaton: Automaton
 
     def spans(self) -> list[Span]:
-        """Return the object's operations, including crashed ones, in order of invocation. O(n log n)."""
+        """Return the object's operations, acknowledged or not, in order of invocation. O(n log n)."""
         search, calls = self.search, self.automaton.calls
         acked = (
             Span(search.invoked[at], search.returned[at], op, calls[search.calls[at]])
@@ -217,7 +217,7 @@ def _object(
 
 
 def crashed_classes(crashed: Any) -> list[Crashed]:
-    """Group crashed operations by call, and return the groups in order of first invocation.
+    """Group the operations with an unknown outcome by call, and return the groups in order of first invocation.
 
     Args:
         crashed: The (call code, invocation position, history index) of each operation.
@@ -236,7 +236,7 @@ def crashed_classes(crashed: Any) -> list[Crashed]:
 
 
 def _groups(keys: I64, chosen: Mask) -> list[tuple[int, I64]]:
-    """Return (key, indices of its chosen operations), smallest first, so that cheap objects are decided early."""
+    """Group the chosen operations by key, as (key, indices). Small groups come first, to decide cheap objects early."""
     members = np.flatnonzero(chosen)
     if not len(members):
         return []
@@ -318,10 +318,10 @@ def _pure_first(model: Model, codes: I64, calls: list[Call]) -> tuple[int, I64, 
 
 
 def _merge_unobserved(codes: I64, calls: list[Call], crashed: Mask) -> tuple[I64, list[Call]]:
-    """Give one common value to all crashed writes whose values no read returns and no cas expects.
+    """Give one common value to all unacknowledged writes whose values no read returns and no cas expects.
 
     For a register, it matters only *that* such a value was written, because it can make a cas fail. The value
-    itself is irrelevant, so a million crashed writes of different values become one class.
+    itself is irrelevant, so a million such writes of different values become one group for the search.
     """
     named: set[Hashable] = set()
     for call in calls:

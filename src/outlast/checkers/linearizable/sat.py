@@ -32,7 +32,7 @@ _Registers = dict[Hashable, Hashable]
 
 
 def solve(history: ObjectHistory) -> Rival | None:
-    """Return a rival that solves one object's formula.
+    """Return a generator that decides one object's linearizability with a SAT solver, a slice of work at a time.
 
     The result is None if no solver is installed, or if an operation cannot be expressed as reads and writes.
     """
@@ -85,10 +85,10 @@ class _Formula:
     ) -> None:
         self._spans, self._accesses, self._initial = spans, accesses, initial
         begins = [span.begin for span in spans]
-        # For each operation, the first one that began after it completed.
+        # For each operation, the number of the first operation that began after its completion.
         self._after = [bisect_left(begins, span.end) for span in spans]
-        # Variable 1 is _TRUE. Next comes one variable per operation, for whether its reads hold or, if it
-        # crashed, whether it took effect. The order variables follow.
+        # Variable 1 is _TRUE. Next comes one variable per operation, for whether its reads hold or, if its outcome
+        # is unknown, whether it took effect. The order variables follow.
         widths = (after - op - 1 for op, after in enumerate(self._after))
         firsts = list(accumulate(widths, initial=len(spans) + 2))
         self._base = [first - op - 1 for op, first in enumerate(firsts)]
@@ -166,7 +166,7 @@ class _Formula:
     ) -> Iterator[list[int]]:
         """Yield the clauses that require an operation to have read its value from one of the writers.
 
-        If ``unwritten`` is set, it may instead have read the initial value, before any write.
+        If ``unwritten`` is set, the operation may instead have read the initial value, before any write.
         """
         others = {
             each: [-self._happened(each), self._before(op, each)]

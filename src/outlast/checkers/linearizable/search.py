@@ -4,25 +4,26 @@ The search is depth-first over configurations. A configuration is the set of ope
 the resulting state. The worst case is exponential in the number of concurrent operations.
 
 *Required* operations are those that were acknowledged. They are numbered in order of invocation. All of them
-below ``low`` are linearized, and ``mask`` has a set bit for each later one that is. As long as operations
-complete soon after they begin, both fit in a machine word, however long the history is.
+below ``low`` are linearized, and ``mask`` has a set bit for each later operation that is linearized. As long as
+operations complete soon after they begin, ``low`` and ``mask`` each fit in a machine word, however long the
+history is.
 
-*Crashed* operations may take effect at any time after their invocation, or never. They are stored separately
-and tried last. Those with the same call have the same effect, so they form a class, and a configuration only
-counts how many of each class it has used.
+*Crashed* operations are those whose outcome is unknown. They may take effect at any time after their invocation,
+or never. They are stored separately and tried last. Those with the same call have the same effect, so they form a
+class, and a configuration only counts how many of each class it has used.
 
 These rules prune the search:
 
 - A read-only operation is linearized as soon as it is legal, because anything that could come next can still
   follow it. This does not apply to a write of the current value, which may be needed later.
-- A configuration is not visited twice (Lowe's cache). Nor is one that differs from a visited configuration
-  only by having used more crashed operations.
+- A configuration is not visited twice (Lowe's cache). Nor is a configuration that differs from a visited
+  configuration only by having used more crashed operations.
 - Among pending operations with the same call, only the one that completes first is tried, and a crashed one
   only if no acknowledged one is pending. They can swap places in any linearization.
 - If no call decreases the state, as in a counter that only grows, a configuration is abandoned as soon as a
   pending read has a value below the state.
-- A crashed operation must make a difference. An operation is not tried directly after it if that operation
-  would have led to the same state without it. The linearization with the fewest crashed operations never
+- A crashed operation must make a difference. An operation X is not tried directly after a crashed operation C if
+  X would have led to the same state without C. The linearization with the fewest crashed operations never
   contains such a pair, so no solution is missed.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects" (JPDC 1993); Lowe, "Testing for
@@ -43,13 +44,16 @@ OPEN: Final = 1 << 62
 """A position after the last event, used as the completion of an operation that never completes."""
 
 BYTES_PER_CONFIGURATION: Final = 130
-"""The memory that one cached configuration takes in a set of integers.
+"""The memory, in bytes, that one cached configuration takes in a set of integers.
 
 It was measured with CPython 3.11 on random histories.
 """
 
 _EAGER_STEPS: Final = 5_000
-"""The search switches to levels after this many configurations, plus two per operation. See ``_start_levels``."""
+"""The base number of configurations to explore depth-first before restarting level by level.
+
+The search may explore two more for each operation. See ``_start_levels``.
+"""
 
 _STATE_BITS: Final = 24
 _LOW_BITS: Final = 32
@@ -71,7 +75,7 @@ class TransitionRow(dict[int, int]):
 
 @dataclass(frozen=True, slots=True)
 class Crashed:
-    """A class of crashed operations, which all have the same call.
+    """A group (*class*) of operations that make the same call and whose outcome is unknown (*crashed*).
 
     Attributes:
         call: The code of the call.
@@ -87,7 +91,7 @@ class Crashed:
 
     @property
     def field(self) -> int:
-        """The bit mask for this class's count, before it is shifted."""
+        """The bit mask for this group's count in ``SearchFrame.used``, before it is shifted by ``shift``."""
         return (1 << len(self.invoked).bit_length()) - 1
 
 
@@ -96,11 +100,12 @@ class SearchFrame:
     """A configuration on the current search path, with the choices that remain to be tried from it.
 
     Attributes:
-        used: How many crashed operations of each class have been used, packed into bit fields.
+        used: How many operations with an unknown outcome (*crashed*) have been linearized, packed into one bit
+            field for each group of equal calls.
         bound: The earliest completion among the operations that are not yet linearized. The next operation
             must have been invoked before it.
-        before: The state before the crashed operation that led here, if that operation has not made a
-            difference yet. Otherwise it is −1.
+        before: If a crashed operation led here and no later operation has depended on it yet, the state before
+            that operation. Otherwise −1.
     """
 
     low: int
@@ -111,26 +116,32 @@ class SearchFrame:
     before: int
     choices: list[int]
     taken: int = 0
-    """The mask of the reads that were linearized greedily on entering this frame. ``low`` and ``mask`` include them."""
+    """The mask of the reads that were linearized greedily on entering this frame.
+
+    ``low`` and ``mask`` already include these reads.
+    """
     last: int = -1
-    """The choice being explored: the number of a required operation, or −2 − the class number of a crashed one."""
+    """The choice being explored: an acknowledged operation's number, or −2 − k for class k of crashed operations."""
     crashed_tried: bool = False
 
 
 @dataclass(slots=True)
 class Search:
-    """The search for one object. It can be paused and resumed.
+    """The resumable linearizability search for one object.
+
+    The search must linearize every acknowledged (*required*) operation, and may linearize any operation whose
+    outcome is unknown (*crashed*). States and calls are integer codes, where a call is a function with its value.
 
     Attributes:
-        invoked: The invocation positions of the required operations, in ascending order.
-        returned: Their completion positions.
-        calls: Their call codes.
-        n_pure: Call codes below this number are pure, which means that they only read.
-        crashed: The classes of crashed operations, in order of first invocation.
+        invoked: The event positions at which the required operations were invoked, in ascending order.
+        returned: The event positions at which the required operations completed.
+        calls: The call code of each required operation.
+        n_pure: The number of read-only (*pure*) calls, which have the lowest codes.
+        crashed: The crashed operations, grouped by call, in order of first invocation.
         rows: The transition table, indexed as ``rows[state][call]``. Searches of the same model share it.
-        targets: A shortcut for each call. For a pure call, it is the only state in which the call is legal.
-            For any other call, it is the state to which the call always leads. −1 means that the table must
-            be consulted.
+        targets: A state for each call, which saves a lookup in ``rows``. A read-only call is legal only in its
+            target state. Any other call always leads to its target state. −1 means that ``rows`` must be
+            consulted.
     """
 
     invoked: Sequence[int]
@@ -147,17 +158,20 @@ class Search:
     """
     steps: int = 0
     furthest: int = -1
-    """The largest ``bound`` at a dead end. If the search fails, it is the completion of the blocked operation."""
+    """The furthest event position at which the search hit a dead end.
+
+    If the search fails, this is the completion of the operation that could not be linearized.
+    """
     furthest_states: set[int] = field(default_factory=set)
     stack: list[SearchFrame] = field(default_factory=list)
     seen: set[int] = field(default_factory=set)
     seen_using: dict[int, list[int]] = field(default_factory=dict)
-    """The ``used`` counts of each visit to a configuration that was reached using crashed operations."""
+    """For each configuration that was reached using crashed operations, the ``used`` counts of each visit."""
     later: list[SearchFrame] = field(default_factory=list)
-    """The configurations whose crashed operations will be tried in the next level."""
+    """The configurations that are deferred to the next level, which linearizes one more crashed operation."""
     level: list[SearchFrame] = field(default_factory=list)
     by_level: bool = False
-    """Whether crashed ops are tried level by level rather than as soon as the search is stuck."""
+    """Whether the search is breadth-first in the number of crashed operations used. See ``_start_levels``."""
     _guards: int = 0
     _started: bool = False
 
@@ -177,7 +191,7 @@ class Search:
 
     @property
     def placed(self) -> int:
-        """The length of the prefix of required operations that is linearized on the current path."""
+        """The number of acknowledged operations, counted from the first, that the current path has all linearized."""
         return self.stack[-1].low if self.stack else 0
 
     def run(self, budget: int) -> bool | None:
@@ -235,7 +249,7 @@ class Search:
                 before = frame.state
             packed = (mask << _STATE_BITS | state) << _LOW_BITS | low
             if packed in seen:
-                continue  # Visited before without crashed operations, which dominates this visit.
+                continue  # an earlier visit used no crashed operations, so it dominates this visit
             if used:
                 if self._dominated(packed, used):
                     continue
@@ -245,12 +259,12 @@ class Search:
                 return True
 
     def _start_levels(self) -> None:
-        """Restart the search, and proceed level by level.
+        """Restart the search, breadth-first in the number of crashed (unacknowledged) operations that are linearized.
 
-        All configurations that use k crashed operations are explored before any that uses k + 1. Trying
-        crashed operations as soon as the search is stuck is fast if they explain the reads. If they do not,
-        the search enumerates every way of using them. When it goes by levels, nearly all of those ways are
-        dominated by a configuration from a lower level.
+        Each such number is a *level*. All configurations that use k crashed operations are explored before any
+        that uses k + 1. Trying crashed operations as soon as the search is stuck is fast if they explain the
+        reads. If they do not, the search enumerates every way of using them. When it goes by levels, nearly all
+        of those ways are dominated by a configuration from a lower level.
         """
         for known in (self.stack, self.seen, self.seen_using, self.later, self.level):
             known.clear()
@@ -267,7 +281,7 @@ class Search:
         index, rest, bit, urgent = low, mask, 1, -1
         while invoked[index] < bound:
             if rest & 1:
-                # Behind a long-running operation, skip a run of linearized ones at once.
+                # A long-running operation leaves a long run of linearized operations in the mask. Skip the run at once.
                 if rest & 0xFFFF == 0xFFFF:
                     run = (~rest & (rest + 1)).bit_length() - 2
                     index, bit, rest = index + run, bit << run, rest >> run
@@ -306,7 +320,8 @@ class Search:
                 taken >> offset & 1 and earlier[calls[low + offset]] != before
                 for offset in range(taken.bit_length())
             ):
-                before = -1  # The crashed operation made a read legal, so it has made a difference.
+                # The crashed operation made a read legal, so it is not redundant.
+                before = -1
             else:
                 choices = [op for op in choices if earlier[calls[op]] != row[calls[op]]]
         if taken:
@@ -345,9 +360,9 @@ class Search:
         return choices
 
     def _dominated(self, packed: int, used: int) -> bool:
-        """Return whether this configuration was visited before using no more crashed operations of any class.
+        """Return whether an earlier visit to this configuration used at most as many crashed operations of every class.
 
-        If it was not, record this visit.
+        Otherwise, record this visit.
         """
         entered = self.seen_using.setdefault(packed, [])
         guards = self._guards
@@ -360,10 +375,10 @@ class Search:
         return False
 
     def _crashed_choices(self, frame: SearchFrame) -> list[int]:
-        """Return the choices for the crashed classes that are worth trying.
+        """Return the groups of crashed (unacknowledged) operations that are worth linearizing next, as choice numbers.
 
-        A class must have an unused operation that was invoked in time, and its call must be legal and change
-        the state. It is skipped if it makes the previous crashed operation redundant, or if a required
+        A group must have an unused operation that was invoked in time, and its call must be legal and change the
+        state. A group is skipped if its call makes the previous crashed operation redundant, or if a required
         operation with the same call is pending.
         """
         row = self.rows[frame.state]
@@ -387,7 +402,7 @@ class Search:
         return choices
 
     def _open_calls(self, frame: SearchFrame) -> set[int]:
-        """Return the calls of the required operations that are not yet linearized and may come next."""
+        """Return the calls of the acknowledged operations that are not yet linearized and may come next."""
         found: set[int] = set()
         index, rest = frame.low, frame.mask
         while self.invoked[index] < frame.bound:
@@ -406,8 +421,8 @@ class Search:
     def linearization(self) -> list[int]:
         """Return the operations on the current path, in linearization order.
 
-        A required operation appears as its number in this search, and a crashed one as −1 − its index in the
-        history. The list is empty if the search went by levels, because it then keeps no path.
+        An acknowledged operation appears as its number in this search, and an unacknowledged operation as −1 −
+        its index in the history. The list is empty if ``by_level`` is set, because the search then keeps no path.
         """
         if self.by_level:
             return []

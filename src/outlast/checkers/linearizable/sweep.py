@@ -1,9 +1,9 @@
 """A fast heuristic that finds a linearization of a long read/write register history with repeated values.
 
 The algorithm sweeps over the events and defers each write until it completes, or until a read that needs it
-completes. The write then takes effect either *now* or *hidden*. A hidden write is placed just before the
-latest write, so that the register keeps its value, which is possible only if it was already pending then.
-This is the only choice that the sweep makes, and it backtracks if a choice was wrong. Sets of pending
+completes. The write then takes effect either *now* or *hidden*. A hidden write is placed just before the latest
+write, so that the register keeps its value, which is possible only if the hidden write was already pending at
+that time. This is the only choice that the sweep makes, and it backtracks if a choice was wrong. Sets of pending
 operations are bit masks that numpy computes in advance.
 
 Reaching the end proves linearizability. Giving up proves nothing, and leaves the register to the search. The
@@ -26,9 +26,12 @@ from outlast.checkers.linearizable.intervals import Intervals, chains
 from outlast.history.op import I64, U8, Mask
 
 _OPEN_MAX: Final = 512
-"""The maximum number of concurrent operations, including crashed writes. With more, the masks use too much memory."""
+"""The maximum number of concurrent operations, including writes with an unknown outcome.
+
+With more, the bit masks use too much memory.
+"""
 _BACKTRACKS: Final = 50_000
-"""The maximum number of times to backtrack without making progress."""
+"""How often the sweep may backtrack without getting further, before it gives up."""
 _READ_BEGINS, _READ_RETURNS, _WRITE_BEGINS, _WRITE_RETURNS = range(4)
 
 

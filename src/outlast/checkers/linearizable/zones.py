@@ -36,11 +36,11 @@ SWEPT_OPS = 200
 """The minimum number of operations for trying a sweep. For fewer, the search is faster than preparing the sweep."""
 
 _ROUNDS = 64
-"""The longest chain of crashed compare-and-sets that is followed back from an observed value."""
+"""The maximum length of a chain of unacknowledged compare-and-sets that is traced back from an observed value."""
 
 
 def zones(model: Model, ops: Ops) -> Decision:
-    """Decide the registers in which each value was written once and the initial value was never written.
+    """Decide linearizability for each register whose writes all have distinct values that differ from the initial one.
 
     This also decides long registers without compare-and-set, if a sweep finds a linearization. A crashed
     write whose value was never seen can be ignored, because no operation depends on it.
@@ -101,7 +101,10 @@ class _Registers:
         return _Registers(self.ops.only(chosen), self.cell[chosen], self.before[chosen], self.writes[chosen])
 
     def seen(self, by: Mask) -> tuple[I64, I64]:
-        """Return the (cells, rows) of the values that were seen by the reads and by the compare-and-sets in ``by``."""
+        """Return which values were observed, and by which rows, as (cells, rows).
+
+        A value is observed if a read returns it, or if a compare-and-set in the mask ``by`` expects it.
+        """
         reads = np.flatnonzero(~self.writes)
         swaps = np.flatnonzero((self.before >= 0) & by)
         return np.concatenate([self.cell[reads], self.before[swaps]]), np.concatenate([reads, swaps])
@@ -115,7 +118,7 @@ class _Registers:
     def needed(self) -> tuple[Mask, Mask]:
         """Return two masks: the operations that must have taken effect, and those for which this is decided.
 
-        A crashed write must have taken effect if an operation that took effect saw its value.
+        A write with an unknown outcome must have taken effect if an operation that took effect saw its value.
         """
         keep = self.ops.acked.copy()
         settled = np.ones(len(self.ops), dtype=np.bool_)
@@ -185,9 +188,9 @@ class _Registers:
         )
 
     def _within(self, block: I64, stage: I64) -> Violation | None:
-        """Return a violation if the order within a chain contradicts real time.
+        """Return a violation if the order within a chain of compare-and-sets contradicts real time.
 
-        An operation must not complete before the invocation of one that precedes it in the chain. For
+        An operation must not complete before the invocation of an operation that precedes it in the chain. For
         example, a read must not complete before its write begins.
         """
         order = np.lexsort((stage, block))
@@ -215,7 +218,7 @@ class _Registers:
         )
 
     def _between(self, block: I64, blocks: int, initial: I64, first: I64) -> Violation | None:
-        """Return a violation if two chains must each come before the other."""
+        """Return a violation if real time requires each of two chains of values to come before the other."""
         far = int(self.ops.last.max()) + 1
         ended, begun = np.full(blocks, far, dtype=np.int64), np.full(blocks, -1, dtype=np.int64)
         np.minimum.at(ended, block, self.ops.end)

@@ -39,7 +39,7 @@ _REBALANCING: Final = frozenset({"poll-skip", "nonmonotonic-poll"})
 _SHOWN_EACH: Final = 4
 
 _Message = tuple[Hashable, Hashable]
-"""A key and a value."""
+"""The identity of a message: (key, value)."""
 _Place = tuple[int | None, Hashable]
 """An offset, or None if it was not reported, and the value at that offset."""
 _Violation = tuple[str, str, tuple[int, ...]]
@@ -50,8 +50,8 @@ class _Act:
     """One parsed operation.
 
     Attributes:
-        sent: The (key, offset or None, value) of each message that it sent.
-        polled: For each key, the (offset or None, value) of each message that it polled, in order.
+        sent: The (key, offset or None, value) of each message that the operation sent.
+        polled: For each key, the (offset or None, value) of each message that the operation polled, in order.
     """
 
     op: int
@@ -232,7 +232,7 @@ def _reads(
 def _losses(
     logs: dict[Hashable, _Log], writer: dict[_Message, _Act], readers: dict[_Message, list[int]]
 ) -> Iterator[_Violation]:
-    """Yield the messages that polls skipped (``lost-write``), and other acknowledged ones never polled (``unseen``)."""
+    """Yield the messages that were never polled: ``lost-write`` if a later message was polled, or else ``unseen``."""
     bound: dict[Hashable, tuple[int, int]] = {}
     for (key, value), each in readers.items():
         place = logs[key].first.get(value, -1)
@@ -326,7 +326,10 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
 
 
 def _step(log: _Log, before: _Place, after: _Place) -> int:
-    """Return the distance in rank from one message to another, or 1, which is never an anomaly, if it is unknown."""
+    """Return how many positions apart two messages are in the log.
+
+    If a position is unknown, return 1, which callers treat as normal.
+    """
     places = [
         log.last.get(value) if offset is None else log.place.get(offset) for offset, value in (before, after)
     ]

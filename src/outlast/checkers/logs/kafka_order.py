@@ -1,7 +1,7 @@
 """Finds polls that returned messages from the future, according to real time or to the order of other polls.
 
-The operations form a graph with an edge from each sender to its readers. A topological sort finds the cycles,
-and a pass in reverse order finds the earliest completion among the operations that depend on each one.
+The operations form a graph with an edge from each sender to its readers. A topological sort finds the cycles, and
+a pass in reverse order finds the earliest completion among the operations that depend on each operation.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ def reads_from_the_future(
     """Yield the ``G1c`` and ``G1c-realtime`` anomalies. O(n + edges).
 
     ``G1c`` is a cycle of operations that polled each other's messages. ``G1c-realtime`` is an operation that
-    depends on one that began after it completed. Every longer cycle through real-time edges contains one of
-    these.
+    completed before an operation that it depends on began. Every longer cycle through real-time edges contains
+    one of these.
 
     Args:
         edges: Pairs of (operation that sent a message, operation that polled it).

@@ -1,7 +1,7 @@
 """Checks a replicated log for lost, stale, duplicated, reordered and moved entries, and for gaps.
 
-A ``read`` returns the log from its beginning, with each entry as a value or as an [offset, value] pair. All
-reads must be prefixes of one log, which the checker takes from the longest read. A read must also contain
+A ``read`` returns the log from its beginning, with each entry as a value or as an [offset, value] pair. All reads
+must be prefixes of one log, which the checker takes from the read with the most entries. A read must also contain
 every entry that was acknowledged or read before it began.
 
 A value that is appended again, as when a client retries after getting no reply, is a separate entry. Among
@@ -182,7 +182,7 @@ def _within(read: _Read, by_value: dict[Hashable, _Append]) -> Iterator[_Violati
 def _differs(
     values: list[Hashable], longest: list[Hashable], order: dict[Hashable, int]
 ) -> tuple[str, str] | None:
-    """Return (anomaly, message) if a read is not a prefix of the longest read, or else None."""
+    """Return (anomaly, message) if a read is not a prefix of ``longest``, the read with the most entries, or None."""
     place = next(
         (at for at, pair in enumerate(zip(values, longest, strict=False)) if pair[0] != pair[1]), None
     )
@@ -212,7 +212,7 @@ def _moved(answers: list[_Read]) -> Iterator[_Violation]:
 
 
 def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int]) -> Iterator[_Violation]:
-    """Yield the entries that precede an entry that was acknowledged before their own append was invoked."""
+    """Yield a violation for each entry that comes earlier in the log than an entry acknowledged before it was sent."""
     placed = sorted(((place, by_value[value]) for value, place in order.items()), key=lambda pair: -pair[0])
     earliest, by = NEVER, -1
     for _, entry in placed:
@@ -230,7 +230,15 @@ def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int])
 def _overtaken(
     by_value: dict[Hashable, _Append], order: dict[Hashable, int], read: int, begin: int
 ) -> Iterator[_Violation]:
-    """Yield an entry that was acknowledged during the longest read, if that read misses it but has a later entry."""
+    """Yield a ``stale`` violation if a read skipped an entry but returned an entry that was appended later.
+
+    Only entries that were acknowledged after the read began are considered, because ``_missing`` covers the rest.
+
+    Args:
+        order: The position of each entry that the read returned.
+        read: The history index of the read with the most entries.
+        begin: The event position of that read's invocation.
+    """
     missed = [entry for value, entry in by_value.items() if value not in order and begin < entry.end < NEVER]
     if missed and order:
         first = min(missed, key=lambda entry: entry.end)
@@ -244,10 +252,10 @@ def _overtaken(
 
 
 def _missing(ops: Ops, by_value: dict[Hashable, _Append], answers: list[_Read]) -> Iterator[_Violation]:
-    """Yield entries that a read misses although they were acknowledged, or read, before it began."""
+    """Yield a violation for each entry that was acknowledged or seen before a read began, but that the read missed."""
     known = {value: entry.end for value, entry in by_value.items() if entry.end < NEVER}
     seen_last: dict[Hashable, int] = {}
-    for read in answers:  # by completion
+    for read in answers:  # the reads are in order of completion
         end = int(ops.complete_pos[read.op])
         for value in read.values:
             known[value] = min(known.get(value, NEVER), end)

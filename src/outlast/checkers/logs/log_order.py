@@ -29,7 +29,7 @@ class LogOrder:
     The anomalies are:
 
     - ``moved``: A message is at a different offset from the one that was acknowledged.
-    - ``reordered``: A message precedes one that was acknowledged before it was sent.
+    - ``reordered``: A message A precedes a message B in the log, although B was acknowledged before A was sent.
 
     Lost messages are reported by ``lost_writes``. Source: the checks in jepsen.tests.kafka
     (inconsistent-offsets, nonmonotonic).

@@ -2,8 +2,8 @@
 
 An element cannot be dequeued before its enqueue was invoked. It is lost if its enqueue was acknowledged, the
 queue was later seen empty, and it was never dequeued. The queue is seen empty by a drain or by a dequeue that
-returns nil. A dequeue that crashed may have removed any one element, and a drain that crashed may have
-removed all of them, at any time after it began.
+returns nil. A dequeue that crashed (got no reply) may have removed any one element, and a drain that crashed may
+have removed all of them, at any time after it began.
 
 The checker computes the interval in which each element was certainly in the queue, and searches for an empty
 result within that interval. The cost is O(n log n).
@@ -33,11 +33,11 @@ _SHOWN = 8
 
 @dataclass(frozen=True, slots=True)
 class TotalQueue:
-    """Checks that the ``enqueue``, ``dequeue`` and ``drain`` operations of each queue add up.
+    """Checks that the ``enqueue``, ``dequeue`` and ``drain`` operations of each queue are consistent with each other.
 
     Attributes:
-        linearizable: Whether ``missed`` elements fail the check. An element is missed if the queue was seen
-            empty while it was certainly in the queue, and it was or may have been dequeued later.
+        linearizable: Whether ``missed`` elements fail the check. An element is missed if the queue was seen empty
+            while the element was certainly in the queue, and it was or may have been dequeued later.
     """
 
     linearizable: bool = True
@@ -137,7 +137,7 @@ class _Queue:
                 queue.out[freeze(answer)].append((end, begin, op))
         if None in queue.tried:  # Dequeuing a nil element looks the same as finding the queue empty.
             drains = [seen for seen in queue.empty if ops.f_names[int(ops.f[seen[2]])] == "drain"]
-            if drains != queue.empty:  # The dequeues that returned nil may have removed it.
+            if drains != queue.empty:  # the dequeues that returned nil may have removed the nil element
                 queue.acked[None] = [NEVER] * len(queue.tried[None])
             queue.empty = drains
         queue.crashed.sort()
@@ -171,7 +171,8 @@ class _Queue:
     def _missing(self) -> list[_Violation]:
         """Return the elements that were certainly in the queue when it was seen empty.
 
-        An empty result is ignored if crashed operations can account for all the elements that it missed.
+        An empty result is ignored if dequeues and drains with an unknown outcome can account for all the elements
+        that it missed.
         """
         first_drain = min(self.drains, default=NEVER)
         views = sorted(view for view in self.empty if view[1] <= first_drain)
@@ -184,8 +185,8 @@ class _Queue:
                 if count > bisect_left(self.crashed, view[1])
             ]
         begins = [begin for begin, _, _ in views]
-        # For each suffix of the views, find the one that ended first. It is the most likely to end before an
-        # element was dequeued.
+        # For each suffix of ``views`` (the operations that saw the queue empty), find the view that ended first.
+        # That view is the most likely to end before an element was dequeued.
         witness: list[_View] = []
         for view in reversed(views):
             witness.append(view if not witness or view[1] < witness[-1][1] else witness[-1])
@@ -214,10 +215,10 @@ class _Queue:
         An interval runs from the acknowledgement of the enqueue to the invocation of the operation that
         removed the element, or to NEVER.
 
-        Equal elements are matched so that the intervals are as short as possible. Among those whose enqueue
-        began before a dequeue completed, the dequeue removes the one that was acknowledged first, because no
-        other choice leaves fewer behind. Among those that were removed, the first to enter may have left with
-        the first dequeue to begin, however late that dequeue completed.
+        Equal elements are matched so that the intervals are as short as possible. Among the copies whose enqueue
+        began before a dequeue completed, the dequeue removes the copy that was acknowledged first, because no
+        other choice leaves fewer behind. Among the copies that were removed, the first to enter may have left
+        with the first dequeue to begin, however late that dequeue completed.
         """
         found = []
         for value, ends in self.acked.items():
@@ -241,7 +242,7 @@ class _Queue:
 
 
 def _counts_over(views: list[tuple[int, int]], stays: list[tuple[int, int, Hashable]]) -> list[int]:
-    """Return, for each view, how many of the ``stays`` intervals contain it entirely.
+    """Return, for each interval in ``views``, how many of the intervals in ``stays`` contain it entirely.
 
     The views must be sorted by their start. This uses a Fenwick tree and takes O(n log n) time.
     """

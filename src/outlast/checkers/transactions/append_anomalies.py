@@ -1,6 +1,7 @@
 """Finds the anomalies of list-append histories that need no search for cycles.
 
-Each read is compared with its key's version order, which is the longest read of that key. The anomalies are:
+Each read is compared with its key's version order, which is taken from the read of that key with the most
+elements. The anomalies are:
 
     internal            A read contradicts its own transaction's earlier reads and appends.
     future-read         A read contains an element that its own transaction appends later.
@@ -85,8 +86,8 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
     aborted = np.zeros(len(versions.key) + 1, dtype=np.int64)
     if len(versions.key):
         np.cumsum((versions.writer != NOBODY) & failed_mop[versions.writer], out=aborted[1:])
-    # For a read that is a prefix, a running sum gives its number of aborted versions. Other reads are checked
-    # element by element.
+    # If a read is a prefix of the version order, a running sum gives the number of aborted appends that it saw.
+    # Other reads are checked element by element.
     acked = _acked(history, reads)
     seen = versions.of_read[reads]
     plain = versions.is_prefix & acked & (seen >= 0)
@@ -152,7 +153,7 @@ def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _intermediate(history: AppendHistory) -> Mask:
-    """Return the mask of the micro-operations that are appends and are not their transaction's last on that key."""
+    """Return the mask of the appends that are followed by another append to the same key in the same transaction."""
     txns = history.txns
     order = history.again[txns.is_write[history.again]]
     same = (history.txn_of_mop[order[1:]] == history.txn_of_mop[order[:-1]]) & (
@@ -184,8 +185,8 @@ def _reordered_appends(history: AppendHistory, anomalies: Anomalies) -> None:
 def _reordered_off_order(history: AppendHistory) -> Iterator[tuple[int, int]]:
     """Yield the reordered appends in reads that are not a prefix of their key's version order.
 
-    Each is a pair (earlier, later) of one transaction's appends, where the read has the later one in the
-    earlier one's place.
+    Each result is a pair (earlier, later) of appends by one transaction. The read shows the later append at the
+    position where the earlier append belongs.
     """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     odd = versions.reads[~versions.is_prefix]
@@ -312,11 +313,11 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
-    """Return the mask of the suspect transactions that list lengths alone cannot prove internally consistent.
+    """Return the mask of the transactions in ``suspects`` that need a full check of their internal consistency.
 
-    Suspects are transactions that access a key twice. If reads are prefixes of the version order, a read is
-    correct if its length is that of the transaction's previous read plus the appends in between, and those
-    appends are at the matching positions in the order.
+    ``suspects`` are the transactions that access a key twice. Most can be cleared by list lengths alone. If reads
+    are prefixes of the version order, a read is correct if its length is that of the transaction's previous read
+    plus the appends in between, and those appends are at the matching positions in the order.
     """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     mops = order[shared]

@@ -70,7 +70,7 @@ _UNREAD_MATTER = ("cursor-stability", *(level for level in LEVELS if level.endsw
 
 
 _NIL_SOURCES_MAX = 256
-"""The maximum number of ways to match reads of nil with writes that are tried exhaustively.
+"""The limit on the combinations of writers that are tried for all reads of nil. Above it, those reads are ignored.
 
 If nil was also written explicitly, a read of nil may have seen the initial value or any of those writes.
 """
@@ -124,7 +124,7 @@ class ListAppend:
                 return finding
             if level in BY_SIGHT:
                 return check_visibility(finding, order(), known, level, deadline)
-            # At other levels, the order of the appends that were never read does not matter.
+            # The order of the appends that were never read matters only at the levels in ``_UNREAD_MATTER``.
             if level in _UNREAD_MATTER and known.unread > 1:
                 return search_order(finding, order(), level, deadline)
             return finding
@@ -194,7 +194,8 @@ def _order_registers(finding: Finding, known: RegisterHistory, level: str, deadl
     if too_many:
         sources = []  # Ignore the reads of nil. A violation that is found without them is still real.
     judged = finding
-    for nil_from in product(*sources):  # One assignment without a violation is enough.
+    # Try each combination of writers for the reads of nil. One combination without a violation is enough.
+    for nil_from in product(*sources):
         order = OpenOrder.of_registers(known, nil_from)
         if level in BY_SIGHT:
             judged = check_visibility(finding, order, None, level, deadline)

@@ -1,8 +1,8 @@
 """Estimates when each transaction committed, to give ``guessed_order`` its first guess at the version order.
 
-A transaction takes effect between its invocation and its acknowledgement, after the versions that it read
-were written and before they were overwritten. The algorithm propagates these bounds for a few rounds, because
-each one narrows others. On a database that respects real time, sorting a key's writers by their latest
+A transaction takes effect between its invocation and its acknowledgement, after the versions that it read were
+written and before they were overwritten. The algorithm propagates these bounds for a few rounds, because each
+bound narrows other bounds. On a database that respects real time, sorting a key's writers by their latest
 possible commit time gives nearly the right order. The cost is O(m log m).
 
 The estimates do not have to be correct, because ``guessed_order`` finds and repairs any errors.
@@ -22,7 +22,7 @@ from outlast.checkers.transactions.version_search import INITIAL
 from outlast.history.op import I64, Mask, Outcome
 
 _STEPS: Final = 1 << 12
-"""The number of time steps between two consecutive events of a history."""
+"""The resolution of the time estimates: the number of ticks between two consecutive events of a history."""
 _ROUNDS: Final = 4
 """The maximum number of rounds in which all bounds are recomputed."""
 _CHAIN: Final = 8
@@ -79,7 +79,7 @@ class Accesses:
 
 
 def last_instants(history: OpenOrder, accesses: Accesses, *, snapshot: bool) -> tuple[I64, Mask]:
-    """Return each transaction's latest possible commit time, and the mask of those that read a stale version.
+    """Return each transaction's latest possible commit time, and the mask of the transactions with a stale read.
 
     The array of times has one extra entry, for the initial state. O(m log m).
 
@@ -142,7 +142,7 @@ def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
 
 
 def _leave_zones(a: Accesses, committed: _Bounds, started: _Bounds, fresh: Mask, never: int) -> None:
-    """Move a writer before another version of its key if its latest commit time lies inside that version's zone.
+    """Lower a writer's latest commit time if it falls in another version's zone, so that the writer comes first.
 
     A zone is the period in which a version must have been current, so no other write can have committed then.
     """

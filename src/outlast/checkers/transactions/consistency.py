@@ -95,7 +95,7 @@ PROSCRIBED: Final[dict[str, frozenset[str]]] = {
 LEVELS: Final = tuple(PROSCRIBED)
 
 BY_SIGHT: Final = ("pram", "read-atomic", "causal")
-"""The levels that are defined by what a transaction must see. They are checked only when requested."""
+"""The levels that are defined by which writes a transaction must see. They are checked only when requested."""
 
 
 def split_variant(cycle: str) -> tuple[str, str]:
@@ -116,12 +116,18 @@ ORDERS: Final = {
     "strong-session-serializable": "no-serial-order-process",
     "strict-serializable": "no-serial-order-realtime",
 }
-"""For each level, the anomaly to report if no version order satisfies it. Other levels need no search for one."""
+"""For each level, the anomaly to report if no version order satisfies the level.
+
+Levels that are not listed need no search for a version order.
+"""
 
 INFERRED: Final = {
     level: split_variant(anomaly)[1] for level, anomaly in ORDERS.items() if split_variant(anomaly)[1]
 }
-"""For the levels that have one, the order (``-process`` or ``-realtime``) from which version order is also inferred."""
+"""For each level that requires session or real-time order, that order's suffix: ``-process`` or ``-realtime``.
+
+At these levels, the checker also uses that order to infer the order of versions.
+"""
 
 IMPLIED: Final[dict[str, frozenset[str]]] = {
     "G0": frozenset({"G1c"}),
@@ -130,15 +136,15 @@ IMPLIED: Final[dict[str, frozenset[str]]] = {
     "G-nonadjacent": frozenset({"G2-item"}),
     "G2-item": frozenset(),
 }
-"""For each kind of cycle, the less severe kinds that are not searched for once it is found.
+"""For each kind of cycle, the less severe kinds that it makes redundant.
 
-They would only report the same problem again. A cycle also implies its own variants. Source: Elle,
-consistency_model.clj implied-anomalies.
+Once a cycle is found, those kinds are not searched for, because they would only report the same problem again. A
+cycle also implies its own variants. Source: Elle, consistency_model.clj implied-anomalies.
 """
 
 
 def implied_by(cycle: str) -> frozenset[str]:
-    """Return the kinds of cycle that need no search once this one, with or without a variant, has been found."""
+    """Return the kinds of cycle that need no search once ``cycle`` is found. The name may have a variant suffix."""
     base, variant = split_variant(cycle)
     bases = {base} | IMPLIED[base]
     later = VARIANTS[VARIANTS.index(variant) :]
@@ -154,9 +160,9 @@ def ruled_out(anomalies: Iterable[str]) -> tuple[str, ...]:
 def strongest(anomalies: Iterable[str], asked: str = "") -> tuple[str, ...]:
     """Return the strongest levels that these anomalies do not violate.
 
-    There are several if none implies the others, and none if every level is violated. cursor-stability and
-    the ``BY_SIGHT`` levels are checked only when requested, so they are considered only if they equal
-    ``asked``.
+    The result has several levels if no single level implies the others. It is empty if every level is violated.
+    cursor-stability and the ``BY_SIGHT`` levels are checked only when requested, so they are considered only if
+    they equal ``asked``.
     """
     unseen = {"cursor-stability", *BY_SIGHT} - {asked}
     out = {*ruled_out(anomalies), *unseen}

@@ -40,9 +40,9 @@ from outlast.history.wording import plural
 _SEARCH_NODES = 400_000
 """The total number of nodes that the searches for one kind of cycle in one component may visit."""
 _LANDINGS = 64
-"""The limit on the nodes that are tried when an rw edge leads through relays to many transactions."""
+"""The limit on the nodes to try when an rw edge fans out through auxiliary nodes to many transactions."""
 _WITNESSES = 3
-"""How many witnesses of one kind to find in one component. The shortest is kept."""
+"""How many example cycles of one kind to find in one component. The shortest is kept."""
 _DATA = WW | WR
 
 
@@ -52,7 +52,7 @@ class CycleWitness:
 
     Attributes:
         name: The kind of cycle, such as ``G-single-process``.
-        steps: Pairs of a transaction and the kind of its edge to the next.
+        steps: Pairs of a transaction and the kind of its edge to the next transaction.
     """
 
     name: str
@@ -74,7 +74,7 @@ class Cycles:
     unfinished: str | None = None
 
     def add(self, cycle: CycleWitness, shown: int) -> None:
-        """Count a cycle, and keep it as a witness unless ``shown`` of its kind are already kept."""
+        """Count a cycle, and keep it as an example unless ``shown`` of its kind are already kept."""
         self.counts[cycle.name] = self.counts.get(cycle.name, 0) + 1
         kept = self.witnesses.setdefault(cycle.name, [])
         if len(kept) < shown:
@@ -117,15 +117,18 @@ def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
                     cycles.add(cycle, shown)
                     known |= implied_by(cycle.name) | {cycle.name}
                 elif cycle is None and base != "G-single":
-                    # The component proves that such a cycle or a worse one exists, although the bounded
-                    # search found no witness.
+                    # The component proves that such a cycle or a worse one exists, although the bounded search
+                    # found no example.
                     cycles.counts[name] = cycles.counts.get(name, 0) + 1
                     known |= implied_by(name) | {name}
     return _at_least(cycles, inner, component, implied)
 
 
 def _at_least(cycles: Cycles, inner: Graph, component: I64, implied: dict[int, set[str]]) -> Cycles:
-    """Count the components in which no cycle was classified. They are still certain to contain one."""
+    """Count each cyclic component in which the search classified no cycle, under the least severe kind that fits.
+
+    Such a component is still certain to contain a cycle.
+    """
     nameless = [home for home in np.unique(component[inner.src]).tolist() if not implied.get(home)]
     if nameless:
         kinds = int(np.bitwise_or.reduce(inner.kind[np.isin(component[inner.src], nameless)]))
@@ -140,7 +143,7 @@ def _at_least(cycles: Cycles, inner: Graph, component: I64, implied: dict[int, s
 
 
 def _candidates(graph: Graph, extra: int) -> Iterator[tuple[str, I64]]:
-    """Yield each kind of cycle with the edges from which the search for its witness can start.
+    """Yield each kind of cycle with the edges from which the search for an example cycle can start.
 
     Args:
         extra: The edge kinds to allow besides dependencies, as a mask of PROCESS and REALTIME.
@@ -170,8 +173,8 @@ def _inside(graph: Graph, part: Graph, wanted: Mask) -> I64:
 def _nonadjacent(graph: Graph, extra: int) -> I64:
     """Return the rw edges that lie on a closed walk without two consecutive rw edges.
 
-    Each node has two states: reached by an rw edge, possibly followed by STEP edges, and reached by any other
-    edge.
+    The search splits each node into two states. One state is reached by an rw edge, possibly followed by STEP
+    edges. The other state is reached by any other edge.
     """
     allowed = (graph.kind & ~np.uint8(_DATA | RW | extra | STEP)) == 0
     n = graph.n_nodes
@@ -204,7 +207,8 @@ class _Adjacency:
     """Adjacency lists as plain Python lists, which a breadth-first search indexes faster than numpy arrays."""
 
     def __init__(self, graph: Graph) -> None:
-        order = np.lexsort((graph.kind, graph.src))  # data dependencies before process and real time
+        # Sort so that data dependencies are tried before process and real-time edges.
+        order = np.lexsort((graph.kind, graph.src))
         self.n_txns = graph.n_txns
         self.budget = _SEARCH_NODES
         self.first = np.searchsorted(graph.src[order], np.arange(graph.n_nodes + 1)).tolist()
@@ -267,7 +271,7 @@ class _Adjacency:
 
 
 def _witness(adjacency: _Adjacency, graph: Graph, base: str, extra: int, starts: I64) -> CycleWitness | None:
-    """Return a short cycle of the kind ``base`` through one of the edges in ``starts``, or None."""
+    """Return a short example cycle of the kind ``base`` through one of the edges in ``starts``, or None."""
     data = {"G0": WW, "G1c": _DATA}.get(base, _DATA)
     # Every cycle has an edge that points back in time, usually an rw edge. Try the edges that point furthest
     # back first, because they are the most likely to be on a cycle.
@@ -301,7 +305,8 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
     """Return a cycle that begins with the rw edge u → v and another rw edge from v."""
     kinds = _DATA | RW | extra | STEP
     landing = [(v, [(v, label)])]
-    while landing and landing[-1][0] >= adjacency.n_txns:  # Follow relays until a transaction is reached.
+    # Follow auxiliary nodes until a transaction is reached.
+    while landing and landing[-1][0] >= adjacency.n_txns:
         node, way = landing.pop()
         landing += [
             (adjacency.dst[edge], [*way, (adjacency.dst[edge], adjacency.kind[edge])])
@@ -326,9 +331,9 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
 
 
 def _named(adjacency: _Adjacency, start: int, way: list[tuple[int, int]]) -> CycleWitness | None:
-    """Classify the cycle that leaves ``start`` along ``way``, omitting relays.
+    """Classify the cycle that follows the path ``way`` from ``start``, omitting auxiliary nodes.
 
-    Return None if it is not a simple cycle.
+    Return None if the path is not a simple cycle.
     """
     steps: list[tuple[int, int]] = []
     node, label = start, 0

@@ -19,20 +19,20 @@ from outlast.history.op import I64, Outcome
 from outlast.history.txn import Txns
 
 WW: Final = 1
-"""The later transaction overwrote what the earlier one wrote."""
+"""The edge kind for write-write: the later transaction overwrote what the earlier one wrote."""
 WR: Final = 2
-"""The later transaction read what the earlier one wrote."""
+"""The edge kind for write-read: the later transaction read what the earlier one wrote."""
 RW: Final = 4
-"""The later transaction overwrote what the earlier one read. This is an anti-dependency."""
+"""The edge kind for an anti-dependency: the later transaction overwrote what the earlier one read."""
 PROCESS: Final = 8
-"""The same client ran the later transaction after the earlier one."""
+"""The edge kind for session order: the same client ran the later transaction after the earlier one."""
 REALTIME: Final = 16
-"""The earlier transaction was acknowledged before the later one was invoked."""
+"""The edge kind for real time: the earlier transaction was acknowledged before the later one was invoked."""
 STEP: Final = 32
-"""An edge from an auxiliary node, which continues the dependency that led to that node."""
+"""The kind of an edge from an auxiliary node, which continues the dependency that led to that node."""
 
 _FEW: Final = 48
-"""Graphs with at most this many nodes are processed without scipy."""
+"""The largest graph, in nodes, that is processed without scipy, whose set-up cost dominates for small graphs."""
 
 KIND_NAMES: Final = {WW: "ww", WR: "wr", RW: "rw", PROCESS: "process", REALTIME: "realtime"}
 VARIANT_KINDS: Final = dict(zip(VARIANTS, (0, PROCESS, REALTIME), strict=True))
@@ -93,8 +93,9 @@ class GraphBuilder:
     def add_all_pairs(self, src: list[int], dst: list[int], kind: int) -> None:
         """Connect each node in ``src`` to each node in ``dst`` except itself, using O(len(src) + len(dst)) edges.
 
-        Prefix relay i reaches dst[0 … i], and suffix relay i reaches dst[i …]. A source that is itself dst[i]
-        is connected to the prefix before i and the suffix after i. ``dst`` must not contain duplicates.
+        The edges pass through two chains of auxiliary nodes, called relays. Prefix relay i reaches dst[0 … i],
+        and suffix relay i reaches dst[i …]. A source that is itself dst[i] is connected to the prefix before i
+        and the suffix after i. ``dst`` must not contain duplicates.
         """
         if len(src) * len(dst) <= 4 * (len(src) + len(dst)):
             self.add(np.repeat(src, len(dst)), np.tile(dst, len(src)), kind)
@@ -152,8 +153,8 @@ def add_process_order(builder: GraphBuilder, txns: Txns) -> None:
 def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
     """Order each acknowledged transaction before all those that were invoked after its acknowledgement.
 
-    Consecutive completions with no invocation between them share a barrier, and the barriers form a chain.
-    This adds at most 3n edges. O(n log n).
+    Consecutive completions with no invocation between them share an auxiliary node, called a barrier, and the
+    barriers form a chain. This adds at most 3n edges. O(n log n).
     """
     acked = np.flatnonzero(txns.outcome == int(Outcome.OK))
     possible = np.flatnonzero(txns.outcome != int(Outcome.FAIL))
@@ -162,7 +163,8 @@ def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
     is_completion = order < len(acked)
     begins = is_completion.copy()
     begins[1:] &= ~is_completion[:-1]
-    barrier = np.cumsum(begins) - 1  # For an invocation, the last barrier before it, or −1.
+    # For an invocation, this is the last barrier node before it, or −1.
+    barrier = np.cumsum(begins) - 1
     count = int(barrier[-1]) + 1 if len(barrier) else 0
     if count == 0:
         return
@@ -186,7 +188,7 @@ def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
     from scipy.sparse.csgraph import connected_components
 
     matrix = csr_matrix((np.ones(len(src), dtype=np.bool_), (src, dst)), shape=(n_nodes, n_nodes))
-    matrix.data = np.ones(matrix.nnz)  # with any other type, scipy copies the whole matrix
+    matrix.data = np.ones(matrix.nnz)  # use float64, because with any other type scipy copies the matrix
     _, labels = connected_components(matrix, directed=True, connection="strong")
     return np.asarray(labels, dtype=np.int64)
 
@@ -197,7 +199,8 @@ def _few_components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
     sources, targets = src.tolist(), dst.tolist()
     for first, then in zip(sources, targets, strict=True):
         reaches[first] |= 1 << then
-    inner = set(sources).intersection(targets)  # no other node lies on a cycle
+    # Only a node with both incoming and outgoing edges can lie on a cycle.
+    inner = set(sources).intersection(targets)
     for middle in inner:
         bit, onward = 1 << middle, reaches[middle]
         for node in inner:

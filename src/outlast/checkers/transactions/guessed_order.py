@@ -6,7 +6,7 @@ its edges cannot all be right, and a SAT solver proposes new guesses. If the cla
 order exists.
 
 If the level does not require real-time order, real time is treated as one more guess. Most databases preserve
-it, and it keeps the other guesses close to the truth.
+real-time order, and assuming it keeps the other guesses close to the truth.
 
 Each round rebuilds the graph. A good first guess needs few rounds, but the worst case is exponential.
 
@@ -75,7 +75,7 @@ class GuessedOrder:
         snapshot: Whether cycles with consecutive anti-dependencies are allowed, as in snapshot isolation.
 
     Attributes:
-        members: If there is no valid order, a set of transactions that already has none.
+        members: If there is no valid order, a subset of the transactions that by itself has no valid order.
     """
 
     def __init__(self, history: OpenOrder, accesses: Accesses, *, variant: str, snapshot: bool) -> None:
@@ -172,7 +172,7 @@ class GuessedOrder:
         for near in (True, False):
             budget = _NODES
             for source, target, label in zip(*starts, strict=True):
-                # Once a cycle is found, spend no longer on finding more than the next round would take.
+                # Once a cycle is found, limit the search for more cycles to about the cost of another round.
                 if budget <= 0 or (found and _NODES - budget > len(self._known.src) // 2):
                     break
                 if (label == _KNOWN and found) or label in used:
@@ -330,7 +330,8 @@ def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[
 def _known(history: OpenOrder, accesses: Accesses, variant: str) -> tuple[_Edges, int]:
     """Return the edges that do not depend on the version order, and the number of nodes.
 
-    If real time is only a guess, its edges are labelled with that guess.
+    If the level does not require real-time order, the real-time edges are still included, but are labelled as
+    guesses that the solver may drop.
     """
     txns, n = history.txns, accesses.n
     builder = GraphBuilder(n)

@@ -1,9 +1,9 @@
 """Derives the dependencies between transactions that append to lists and read them.
 
-Once the version order of each key is known, every dependency follows from it. An append comes after the
-previous append (ww). A read comes after the append of the last element that it saw (wr), and before the next
-append (rw). An append that was never read comes after all those that were. The cost is O(m log m), plus the
-size of the reads.
+Once the version order of each key is known, every dependency follows from it. An append comes after the previous
+append (ww). A read comes after the append of the last element that it saw (wr), and before the next append (rw).
+An append that was never read comes after all appends that were read. The cost is O(m log m), plus the size of the
+reads.
 
 Source: Elle, list_append.clj; VLDB 2021, section 4.
 """
@@ -58,7 +58,8 @@ class AppendHistory:
         failed = txns.outcome[txn] == int(Outcome.FAIL) if len(txns) else txn < 0
         writer_txn = np.where((versions.writer == NOBODY) | failed, NOBODY, txn)
         code = txn_of_mop * max(txns.key_count, 1) + txns.key
-        order = np.argsort(code, kind="stable")  # The codes are almost sorted already.
+        # A stable sort is fast here, because the codes are almost sorted.
+        order = np.argsort(code, kind="stable")
         twice = code[order[1:]] == code[order[:-1]]
         del code
         again = np.zeros(len(order), dtype=np.bool_)
@@ -76,9 +77,9 @@ class AppendHistory:
     def updates(self) -> tuple[I64, I64]:
         """Return the read-then-append pairs of the acknowledged transactions, as (reads, appends).
 
-        There is one pair for each transaction and key. It is the transaction's first append to the key and
-        its shortest read before that. If the shortest read saw the newest version, so did the others. O(m log
-        m).
+        There is one pair for each transaction and key. The pair consists of the transaction's first append to the
+        key, and the shortest list that the transaction read from that key before the append. If the shortest read
+        saw the newest version, so did the other reads. O(m log m).
         """
         txns, txn_of_mop = self.txns, self.txn_of_mop
         order = self.again[txns.known[self.again] & (txns.outcome[txn_of_mop[self.again]] == int(Outcome.OK))]

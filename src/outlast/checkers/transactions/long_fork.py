@@ -76,8 +76,8 @@ class LongFork:
     def _unwritten(self, txns: Txns) -> Finding | None:
         """Return a finding if a key was read with a value that was not written to it, or else None.
 
-        That is a failure if the key has a recorded write. If it has none, one value is accepted and a second
-        gives ``unknown``.
+        That is a failure if the key has a recorded write. If the key has no recorded write, the first value that
+        is read is accepted, and a different value gives ``unknown``.
         """
         mop_ok = txns.outcome[txns.txn_of_mop()] == int(Outcome.OK)
         seen = np.flatnonzero(~txns.is_write & mop_ok & (txns.value != NONE))
@@ -117,7 +117,7 @@ def _reads_by_keys(txns: Txns) -> dict[frozenset[int], list[_Read]]:
 
 
 def _forks(group: list[_Read]) -> list[tuple[_Read, _Read]]:
-    """Sort the reads by size, and return the pairs of neighbours in which neither contains the other."""
+    """Sort the reads by how many writes they saw, and return the neighbouring pairs whose write sets are not nested."""
     ordered = sorted(dict(group).items(), key=lambda read: len(read[0]))
     return [(a, b) for a, b in pairwise(ordered) if not a[0] <= b[0]]
 
@@ -125,8 +125,8 @@ def _forks(group: list[_Read]) -> list[tuple[_Read, _Read]]:
 def _forks_across(groups: dict[frozenset[int], list[_Read]]) -> list[tuple[_Read, _Read]]:
     """Find long forks between reads of different sets of keys.
 
-    The result has one pair of reads for each pair of forked keys. The cost is the sum, over all distinct
-    reads, of (keys seen · keys not seen).
+    The result has one pair of reads for each pair of keys whose writes were seen in opposite orders. The cost is
+    the sum, over all distinct reads, of (keys seen · keys not seen).
     """
     if len(groups) < 2:
         return []

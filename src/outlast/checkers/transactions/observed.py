@@ -36,7 +36,10 @@ class Anomalies:
             shown.append(case)
 
     def _count(self, name: str, found: Collection[_T]) -> Iterable[_T]:
-        """Count all cases of an anomaly, and return those that still fit in the evidence, to be passed to ``_show``."""
+        """Count all cases of an anomaly, and return the cases for which the evidence still has room.
+
+        The caller describes each returned case and passes it to ``_show``.
+        """
         self.add(name, len(found), ())
         return islice(found, max(0, CASES_SHOWN - len(self.cases.get(name, ()))))
 

@@ -28,8 +28,8 @@ class OpenOrder:
     Attributes:
         reads: The (transaction, key, writer of the version seen or INITIAL) of the reads in acknowledged
             transactions.
-        updates: The same for reads that are followed by a write of the key, with one read per transaction and
-            key.
+        updates: The same triples for the reads that are followed by a write of the key, with one read per
+            transaction and key.
         writers: For each key, the transactions that may have written it.
         chain: The known (earlier, later) pairs of transactions, in which the later read or overwrote the
             earlier's write.
@@ -113,7 +113,9 @@ class OpenOrder:
                     chain[last[key], txn] = None
                 writers[key][txn] = None
         seen = set(writer_txn[writer_txn != NOBODY].tolist())
-        for mop in versions.reads[~versions.is_prefix].tolist():  # PRAM allows such reads.
+        # PRAM allows reads that are not a prefix of the version order, so the writers that they saw also took
+        # effect.
+        for mop in versions.reads[~versions.is_prefix].tolist():
             if acked[history.txn_of_mop[mop]]:
                 elements = txns.list_of(mop)
                 appends = history.index.find(np.full(len(elements), txns.key[mop]), elements)

@@ -29,7 +29,10 @@ from outlast.history.op import NONE, Mask, Outcome
 from outlast.history.txn import Txns
 
 _FEW_PAIRS = 64
-"""The largest number of (reader, later writer) pairs of one version that get direct edges. More may use relays."""
+"""The largest number of (reader, later writer) pairs of one version that are connected by direct edges.
+
+More pairs may be connected through auxiliary nodes, which avoids a quadratic number of edges.
+"""
 
 Version = tuple[int, int]
 """A version, as (key, value). The value is NONE for nil."""
@@ -40,20 +43,20 @@ class RegisterHistory:
     """A register history, indexed by version.
 
     Attributes:
-        writer: For each version, the transaction that wrote it as its last write of the key.
-        overwritten: For each version that its own transaction overwrote, that transaction.
-        aborted: For each version that a failed transaction wrote, that transaction.
+        writer: For each version, the transaction whose last write of the key produced that version.
+        overwritten: The writer of each version that was overwritten later in the same transaction.
+        aborted: The writer of each version whose transaction failed.
         readers: For each version, the transactions whose first access to the key was a read of that version.
         reads: The distinct (transaction, version) pairs of all reads.
         internal: The (transaction, read, expected value) of reads that contradict their own transaction.
         future: The (transaction, read) of reads that returned a value that their transaction wrote later.
         moved: The (transaction, read) of transactions that read two versions of a key before writing it.
-        updates: For each version, the (transaction, new value) of the acknowledged transactions that read it
-            last before writing the key.
+        updates: For each version, the (transaction, new value) of the acknowledged transactions whose last read
+            before writing the key returned that version.
         writers: For each key, the transactions that may have written it.
         nil_writers: For each key, the transactions whose last write of it was nil.
         nil_reads: The acknowledged reads of nil on keys to which nil was also written, as (transaction, key,
-            whether it later wrote the key). Such a read may have seen any of those writes, or none.
+            whether the transaction later wrote the key). Such a read may have seen any of those writes, or none.
         duplicate: The (micro-operation, transaction) of a value that was written twice, or None.
     """
 
@@ -150,7 +153,7 @@ class RegisterHistory:
             return
         if version in self.writer or version in self.overwritten or version in self.aborted:
             self.duplicate = self.duplicate or (mop, txn)
-        # Record it immediately, so that a value that one transaction writes twice is also detected.
+        # Record the write immediately, so that a value that one transaction writes twice is also detected.
         (self.aborted if failed else self.writer)[version] = txn
 
     def find_direct(self) -> Anomalies:
@@ -315,8 +318,8 @@ class RegisterHistory:
                     sources += [reader] * len(later_txns)
                     targets += later_txns
             else:
-                # No ww edge is needed if the later writer read the earlier version, because that is already a
-                # wr edge.
+                # Only rw edges are added. No ww edge is needed if the later writer read the earlier version,
+                # because that read already gives a wr edge.
                 builder.add_all_pairs(list(readers), sorted(set(later_txns)), RW | extra)
         builder.add(sources, targets, RW | extra)
 

@@ -37,7 +37,10 @@ starts from a likely order and repairs its conflicts.
 """
 
 SEARCH_S: Final = 1.0
-"""The total time for the exhaustive searches. Groups that are still undecided then are treated like large ones."""
+"""The time limit, in seconds, for all exhaustive searches together.
+
+Groups that are undecided by then go to the same guess-and-repair search as large groups.
+"""
 
 _SAID: Final = {
     "no-cursor-order": "without another write between their read and write of a key",
@@ -96,7 +99,8 @@ def _guess(
 ) -> Finding:
     """Check the transactions that the exhaustive search did not decide, by guessing an order and repairing it.
 
-    Stricter orders are tried first, because an order that satisfies a stricter level also satisfies this one.
+    Stricter orders are tried first, because an order that satisfies a stricter level also satisfies the requested
+    level.
     """
     base, _ = split_variant(anomaly)
     cursor = base == "no-cursor-order"
@@ -183,12 +187,12 @@ def _search(history: OpenOrder, component: _Component, anomaly: str) -> VersionS
 def _after(txns: Txns, members: list[int], variant: str) -> list[int]:
     """Return, for each transaction, the bit mask of the transactions that certainly came after it.
 
-    These are its client's later transactions and, for ``-realtime``, all that were invoked after its
-    acknowledgement.
+    These are the later transactions of the same client. For ``-realtime``, they also include all transactions
+    that were invoked after the transaction was acknowledged.
     """
     if not variant:
         return [0] * len(members)
-    begins = txns.invoke_pos[members]  # ascending
+    begins = txns.invoke_pos[members]  # in ascending order, which searchsorted needs
     of_process: dict[int, int] = defaultdict(int)
     for place, txn in enumerate(members):
         if txns.process[txn] >= 0:
@@ -211,9 +215,8 @@ def _components(history: OpenOrder, *, sessions: bool) -> tuple[list[_Component]
     """Group the transactions that took effect by the keys that they share.
 
     Args:
-        sessions: Whether a client's transactions must also be in one group. An order that respects real time,
-            or no extra order, can be found for each group separately. One that respects only session order
-            cannot.
+        sessions: Whether a client's transactions must also be in one group. This is needed if the level requires
+            session order without real-time order. For the other levels, each group can be ordered separately.
 
     Returns:
         The groups with at most ``FEW`` transactions, smallest first, and the transactions of all larger

@@ -1,10 +1,10 @@
 """Searches exhaustively for a version order under which the transactions could have run.
 
-A read identifies the write that it saw, but not the order of a register's writes. If r reads a version that a
-wrote, then any other writer b of that register comes either before a, or after both a and r. Whenever one
-option would create a cycle, the other is forced. This is repeated until nothing new follows, which is called
-saturation. The search then branches on a remaining choice, and backtracks if necessary. Each saturation pass
-takes O(reads · transactions / 64) time, and the branching is exponential in the worst case.
+A read identifies the write that it saw, but not the order of a register's writes. If transaction R reads a
+version that transaction A wrote, then any other writer B of that register comes either before A, or after both A
+and R. Whenever one option would create a cycle, the other is forced. This is repeated until nothing new follows,
+which is called saturation. The search then branches on a remaining choice, and backtracks if necessary. Each
+saturation pass takes O(reads · transactions / 64) time, and the branching is exponential in the worst case.
 
 Serializability requires that the dependencies have no cycle. Snapshot isolation allows only cycles with two
 consecutive anti-dependencies. To model that, each transaction has a second node, which anti-dependencies lead
@@ -24,7 +24,7 @@ from dataclasses import dataclass, field
 from outlast.clock import now_ns
 
 INITIAL = -1
-"""Stands for the writer of a register's initial value."""
+"""The placeholder for the writer of a register's initial value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,10 @@ class Read:
 
 @dataclass(frozen=True, slots=True)
 class Conflict:
-    """A read, and another writer of its key that fits neither before the version read nor after the read."""
+    """A contradiction: the transaction ``other`` wrote the key of ``read``, and has no valid place in the order.
+
+    ``other`` can come neither before the version that was read nor after the read.
+    """
 
     read: Read
     other: int
@@ -51,8 +54,8 @@ class _Order:
     Attributes:
         after: For each node, the bit mask of the nodes that come after it.
         before: For each node, the bit mask of the nodes that come before it.
-        seen: For each read, the masks of its nodes when it was last processed, so that unchanged reads can be
-            skipped.
+        seen: For each read, the masks of its reader and writer at the time when the read was last processed, so
+            that unchanged reads can be skipped.
     """
 
     after: list[int]
@@ -85,8 +88,8 @@ class VersionSearch:
         count: The number of transactions, which are numbered from 0.
         writers: For each key, the transactions that wrote it.
         reads: The reads of the committed transactions.
-        after: For each transaction, the transitively closed bit mask of those known to come after it, for
-            example in real time.
+        after: For each transaction, the transitively closed bit mask of the transactions known to come after it,
+            for example in real time.
         snapshot: Whether cycles with consecutive anti-dependencies are allowed, as in snapshot isolation.
         chain: The (earlier, later) pairs of transactions whose order is known.
         conflict: If there is no valid order, the conflict at which the search ended, if it identified one.
@@ -106,7 +109,9 @@ class VersionSearch:
     def run(self, deadline: int) -> bool | None:
         """Return whether a valid order exists, or None if the deadline, in monotonic nanoseconds, passes first."""
         self._masks = {key: _mask(members) for key, members in self.writers.items()}
-        if self.snapshot:  # Two writers of a register must be ordered even if neither is read.
+        # Under snapshot isolation, two writers of a register must be ordered even if neither write is read. Add a
+        # dummy read of each write to force that.
+        if self.snapshot:
             own = [Read(writer, key, writer) for key, members in self.writers.items() for writer in members]
             self.reads = [*self.reads, *own]
         order = self._begin()
@@ -221,7 +226,7 @@ class VersionSearch:
         return self._masks.get(read.key, 0) & everyone & ~(1 << read.writer)
 
     def _open_choice(self, order: _Order) -> tuple[Read, int] | None:
-        """Return a read and a writer that is not yet ordered relative to the version read, or None."""
+        """Return a read and another writer of its key that is still unordered relative to the version read, or None."""
         for read in self.reads:
             if read.writer == INITIAL:
                 continue

@@ -1,7 +1,7 @@
 """Recovers the order in which a list's elements were appended from the reads of that list.
 
-A read of a list shows the list's entire history. The longest read of each key is therefore its version order,
-and every other read should be a prefix of it. The cost is O(m log m), plus the size of the reads.
+A read of a list shows the list's entire history. The read with the most elements therefore gives the key's
+version order, and every other read should be a prefix of it. The cost is O(m log m), plus the size of the reads.
 
 Source: Kingsbury and Alvaro, "Elle" (VLDB 2021), section 3 (traceability, recoverability).
 """
@@ -17,11 +17,11 @@ from outlast.history.txn import Txns
 
 _CHUNK_ELEMENTS = 1 << 16
 NOBODY = -1
-"""The writer of an element that was never appended, and the version of an append that was never read."""
+"""The placeholder for the writer of an element that was never appended, or the version of an unread append."""
 INITIAL = -1
-"""The version of a read that returned the empty list."""
+"""The placeholder for the version of a read that returned the empty list."""
 ELSEWHERE = -2
-"""The version of a read whose last element is not in the version order."""
+"""The placeholder for the version of a read whose last element is not in the version order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +88,8 @@ class Versions:
         of_append: For each micro-operation, the version that it appended, or NOBODY.
         of_read: For each micro-operation, the last version that it read, or INITIAL or ELSEWHERE.
         reads: The micro-operations that are reads with a known result, in transactions that did not fail.
-        is_prefix: For each entry of ``reads``, whether it is a prefix of its key's longest read.
+        is_prefix: For each entry of ``reads``, whether it is a prefix of the longest list that was read from its
+            key.
         first_repeat: For each key, the length of the shortest prefix that contains an element twice.
         longest: For each key, the read that the order was taken from, or −1.
     """
@@ -170,7 +171,10 @@ def _repeats(key: I64, element: I64) -> I64:
 def _prefixes(
     txns: Txns, reads: I64, length: I64, raw_start: I64, raw_element: I64, longest_length: I64
 ) -> Mask:
-    """Return which reads are prefixes of their key's longest read, comparing a chunk at a time."""
+    """Return the mask of the reads that are a prefix of the longest list read from their key.
+
+    The lists are compared a chunk at a time.
+    """
     good = np.ones(len(reads), dtype=np.bool_)
     begins = txns.list_start[reads]
     expected_at = raw_start[txns.key[reads]]

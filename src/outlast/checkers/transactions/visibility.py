@@ -1,16 +1,16 @@
 """Checks the levels that are defined by what a transaction must see: read-atomic, causal and pram.
 
-Suppose that a transaction reads a key from writer A, and has also seen a transaction B that wrote the same
-key. Then B must come before A. The edges inferred in this way, together with the read dependencies and the
-known version order, must not form a cycle. If they do not, any order of transactions that respects them is
-valid.
+Suppose that a transaction reads a key from writer A, and has also seen a transaction B that wrote the same key.
+Then B must come before A. The edges inferred in this way, together with the read dependencies and the known
+version order, must not form a cycle. If there is no cycle, any order of transactions that respects them is valid.
 
 The levels differ in which transactions a reader has seen:
 
-- read-atomic: Those that it read from, and the earlier ones of its own process.
-- causal: The same, and transitively all that those have seen.
-- pram: Those that its process has read from, and the earlier ones of their processes and its own. Each
-  process is checked separately, and may see the writes in a different order.
+- read-atomic: The transactions that the reader read from, and the earlier transactions of the reader's process.
+- causal: The same transactions as for read-atomic and, transitively, all that those transactions have seen.
+- pram: The transactions that the reader's process has read from, the earlier transactions of those writers'
+  processes, and the earlier transactions of the reader's process. Each process is checked separately, and may see
+  the writes in a different order.
 
 For each read, only the latest visible writer in each session is considered, so the cost is O(reads ·
 sessions). For pram, the check is repeated for each process.
@@ -116,7 +116,10 @@ class _Sessions:
         self.codes = of_pair * self.span + self.place[self.writer]
 
     def latest(self, pair: I64, bound: I64) -> I64:
-        """Return, for each (key, session) pair, its last writer at or before the position ``bound``, or NOBODY."""
+        """Return, for each (key, session) pair, the session's last writer of the key up to ``bound``, or NOBODY.
+
+        ``bound`` is a position within the session, and is inclusive.
+        """
         at = np.searchsorted(self.codes, pair * self.span + bound, side="right") - 1
         found = at >= self.first_of_pair[pair]
         return np.where(found, self.writer[np.maximum(at, 0)], NOBODY)
@@ -124,7 +127,7 @@ class _Sessions:
     def pairs_of(self, key: I64, session: I64) -> tuple[I64, I64]:
         """Look up (key, session) pairs, and keep those in which the session wrote the key.
 
-        The result is their indices in the input, and their indices in ``self.pair``.
+        The result is two arrays: the indices of the kept pairs in the input, and their indices in ``self.pair``.
         """
         wanted = key * self.count + session
         at = np.minimum(np.searchsorted(self.pair, wanted), len(self.pair) - 1)
@@ -171,7 +174,7 @@ def _pairs(first: I64, then: I64, happened: np.ndarray[tuple[int], np.dtype[np.b
 def check_visibility(
     finding: Finding, order: OpenOrder, lists: AppendHistory | None, level: str, deadline: int
 ) -> Finding:
-    """Check a level in ``BY_SIGHT``, and return the finding unchanged if there is no violation.
+    """Check read-atomic, causal or pram consistency, and return the finding unchanged if there is no violation.
 
     Args:
         finding: The result of the checks so far, which passed.
@@ -235,7 +238,10 @@ def _joined(edges: list[tuple[I64, I64]]) -> tuple[I64, I64]:
 
 
 def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Infer edges from the other transactions that each reader read from. Quadratic in the reads per transaction."""
+    """Infer that a read's writer comes after each other writer of that key that the same transaction read from.
+
+    The cost is quadratic in the number of reads per transaction.
+    """
     order = np.argsort(reads.reader, kind="stable")
     reader = reads.reader[order]
     low, high = np.searchsorted(reader, reader), np.searchsorted(reader, reader, side="right")
@@ -253,13 +259,13 @@ def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
 
 
 def _own_session(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Infer edges from the earlier writes of each reader's own process."""
+    """Infer that a read's writer comes after the last earlier writer of that key in the reader's own process."""
     which, pair = sessions.pairs_of(reads.key, sessions.session[reads.reader])
     return _conclude(reads, which, sessions.latest(pair, sessions.place[reads.reader[which]] - 1))
 
 
 def _seen(sessions: _Sessions, reads: _Reads, clocks: I32) -> Iterator[_Conclusion]:
-    """Infer edges from everything that precedes each reader, using the key's last writer in each session."""
+    """Infer that a read's writer comes after each session's last writer of that key that precedes the reader."""
     low = np.searchsorted(sessions.pair_key, reads.key)
     count = np.searchsorted(sessions.pair_key, reads.key, side="right") - low
     total = np.cumsum(count)
@@ -388,7 +394,7 @@ def _lists_of(
     txns, nobody = order.txns, len(order.txns)
     failed = txns.outcome == int(Outcome.FAIL)
     rows: list[tuple[int, int, int]] = []
-    # By key: the transaction with the longest read, and the writers of its elements.
+    # By key: the transaction that read the longest list, and the writers of that list's elements.
     longest: dict[int, tuple[int, list[int]]] = {}
     contradiction: tuple[int, ...] = ()
     edges: list[tuple[int, int]] = []
