@@ -9,14 +9,15 @@ from outlast.history.assessment import RecoveryObjectives, UntestedItem
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlannedFailure:
-    """One failure of the list.
+    """One failure scenario that an assessment would test.
 
     Attributes:
         limit_s: The longest downtime that passes.
-        after_healing: Whether its faults are healed on time, so that the limit counts from the healing.
-        expected_s: How long its lab is expected to run.
-        accepted: Whether the user accepts it.
-        remaining_risk: Why its downtime would not fail the assessment, or "".
+        after_healing: Whether the scenario's faults are healed on schedule, so that the limit counts from the
+            healing.
+        expected_s: How long the scenario's lab is expected to run.
+        accepted: Whether the user accepts this failure with ``--accept``.
+        remaining_risk: Why the scenario's downtime would not fail the assessment, or "".
     """
 
     name: str
@@ -30,12 +31,12 @@ class PlannedFailure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AssessmentPlan:
-    """The failures that an assessment would test, in their order, and what it would not test.
+    """The failure scenarios that an assessment would test, in order, and what it would not test.
 
     Attributes:
-        place: Where they would happen, or "" for labs.
-        excluded: The failures whose absence rules out a pass, each with what would let it run.
-        caveat: What may keep the list from running to its end, or "".
+        place: Where the failures would be injected, or "" if they would be injected in labs.
+        excluded: The scenarios that cannot run and thereby rule out a pass, each with what is needed to run it.
+        caveat: What may stop the assessment before it has run every scenario, or "".
     """
 
     cluster: str

@@ -20,12 +20,12 @@ class ConnectionAttempt(NamedTuple):
     """One attempt to open a connection through the route and commit on it.
 
     Attributes:
-        start_ns: The monotonic time at which it began.
-        end_ns: When it committed, failed or was abandoned.
+        start_ns: The monotonic time at which the attempt began.
+        end_ns: When the attempt committed, failed or was abandoned.
         outcome: ``refused`` means that the login or the write returned an error. ``probe-failed`` means a
             defect in the probe itself.
-        error: Why it did not commit.
-        sqlstate: The code of that error, or "" if it had none or the code was not recorded.
+        error: Why the attempt did not commit.
+        sqlstate: The code of that error, or "" if the error had no code or the code was not recorded.
     """
 
     start_ns: int
@@ -35,7 +35,7 @@ class ConnectionAttempt(NamedTuple):
     sqlstate: str = ""
 
     def line(self) -> str:
-        """Return it as a line of the file."""
+        """Return the attempt as one JSON line for ``CONNECTIONS_FILE``."""
         return json.dumps(self) + "\n"
 
 
@@ -59,7 +59,7 @@ class ConnectionWatch:
         self.failing_since_ns = 0
 
     def refreshed(self) -> ConnectionWatch:
-        """Read the new attempts, and return itself. Raises HistoryError."""
+        """Read the attempts that were logged since the last call, and return ``self``. Raises HistoryError."""
         attempts, self._offset = _read(self._path, self._offset)
         for attempt in attempts:
             if attempt.outcome == "committed":

@@ -1,4 +1,4 @@
-"""What a cluster provides besides writes, as it was observed before, during and after the faults."""
+"""The state of a cluster's features, such as WAL archiving and read ports, before, during and after the faults."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ from enum import StrEnum
 from typing import Final
 
 STILL_WORKS: Final = "still_works"
-"""The name of the check that compares the observations, and of its limit."""
+"""The name of the check, and of its limit, that compares the features before and after the faults."""
 ALREADY_BROKEN: Final = "already_broken"
-"""A key in the details of that check's evidence. It is True for a feature that did not work before the faults."""
+"""The key in the ``still_works`` check's evidence details for whether a feature was broken before the faults."""
 
 
 class FeatureKind(StrEnum):
-    """A kind of feature. The recovery check covers the standbys, so they are not one."""
+    """A kind of cluster feature that a run observes.
+
+    Standbys are not listed, because the recovery check covers them.
+    """
 
     SYNCHRONOUS = "synchronous"
     READ_PORT = "read-port"
@@ -24,18 +27,22 @@ class FeatureKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FeatureState:
-    """One feature at one moment.
+    """The observed state of one cluster feature at one moment.
 
     Attributes:
-        name: A noun phrase that identifies it, such as "the logical slot orders".
-        level: 0 if it does not work, and otherwise 1. For synchronous replication, it is the number of
-            standbys that confirm each commit.
+        name: A noun phrase that identifies the feature, such as "the logical slot orders".
+        level: 0 if the feature does not work, and otherwise 1. For synchronous replication, the level is the
+            number of standbys that confirm each commit.
         detail: What was observed, as a clause.
-        advice: What to check if it stops working.
-        level_max: The highest level that the remaining standbys allow, or None if they do not matter.
-        needs: The members without which it cannot be demanded.
-        node: The primary on which it certainly works or certainly fails, if each node has its own.
-        position: Where a logical slot stands that nothing consumes, or "" if it may move.
+        advice: What the user should check if the feature stops working.
+        level_max: The highest level that the remaining standbys allow, or None if the level does not depend on
+            standbys.
+        needs: The members that the feature depends on. If the drill takes one away for good, the feature is not
+            required to work.
+        node: For a feature that is configured on each node separately, the primary on which it was confirmed to
+            work or to fail. Otherwise "".
+        position: The WAL position of a managed logical slot that has no consumer, and therefore must not move.
+            Otherwise "".
     """
 
     kind: FeatureKind
@@ -51,15 +58,15 @@ class FeatureState:
 
 @dataclass(frozen=True, slots=True)
 class FeatureRecord:
-    """A run's observations of the features.
+    """A run's observations of the cluster's features, before, during and after the faults.
 
     Attributes:
-        after: The last state of each feature that worked before.
+        after: The last state of each feature that worked before the faults.
         gone: The members that were removed, or that have a fault that is never healed.
-        destroyed: The kinds that one of the faults destroys on purpose.
+        destroyed: The kinds of feature that one of the faults destroys on purpose.
         trouble: Why the features could not be observed, or "".
-        lapses: The features that did not work on an earlier primary, or for as long as a fault lasted.
-            The detail of each begins with when that was.
+        lapses: The features that did not work on an earlier primary, or for as long as a fault lasted. The
+            ``detail`` of each state starts by saying when the feature did not work.
     """
 
     before: tuple[FeatureState, ...] = ()
@@ -71,12 +78,12 @@ class FeatureRecord:
 
     @property
     def lost(self) -> list[FeatureState]:
-        """The last state of each feature that got worse although the drill did not take it away."""
+        """The last state of each feature that got worse, although the drill did not remove anything that it needs."""
         return [state for state in self._worse() if not self._is_taken_away(state)]
 
     @property
     def taken_away(self) -> list[FeatureState]:
-        """The last state of each feature that got worse, and that the drill gives no chance to work."""
+        """The last state of each feature that got worse because the drill destroyed it or removed a member it needs."""
         return [state for state in self._worse() if self._is_taken_away(state)]
 
     def _worse(self) -> Iterator[FeatureState]:

@@ -1,7 +1,7 @@
 """The HTTP requests that Outlast sent to a user's program.
 
-Each is an operation of the program's workload. Its key is an index into ``ProgramRecord.requests``, whereas the
-operations that the program reports itself have no key.
+Each request is an operation of the program's workload. Its key is an index into ``ProgramRecord.requests``,
+whereas the operations that the program reports itself have no key.
 """
 
 from __future__ import annotations
@@ -21,9 +21,12 @@ TIMEOUT: Final = "timeout"
 """The error of a request that was not answered in time."""
 STREAK_MIN: Final = 10
 _STEADY_STREAK: Final = 50
-"""A service that fails one request in eight gets this far about once in 800 attempts."""
+"""The number of consecutive successes that shows that a URL is answering steadily.
+
+A service that fails one request in eight reaches such a streak only about once in 800 tries.
+"""
 _STEADY_NS: Final = 10 * NS_PER_S
-"""At a low rate, a streak of ``STREAK_MIN`` requests is steady once it has lasted this long."""
+"""How long a streak of at least ``STREAK_MIN`` successes must last to count as steady at a low request rate."""
 
 
 def http_ops(ops: Ops, workload: str) -> Mask:
@@ -37,9 +40,9 @@ def requests_to(ops: Ops, workload: str, key: int) -> I64:
 
 
 def finished(ops: Ops, requests: I64) -> I64:
-    """Return the requests before the first one that is still waiting, or was when the workload ended.
+    """Return the leading requests, up to the first that is still pending or was pending when the workload ended.
 
-    Later ones say too little, because successes complete sooner than timeouts.
+    The later requests would be a biased sample, because successes complete sooner than timeouts.
     """
     is_waiting = (ops.complete_ns[requests] == NEVER) | ops.error_is(ABANDONED)[requests]
     return requests[: int(np.argmax(is_waiting))] if is_waiting.any() else requests
@@ -53,7 +56,7 @@ def streaks(ops: Ops, requests: I64) -> list[I64]:
 
 
 def is_steady(ops: Ops, streak: I64) -> bool:
-    """Return whether a run of successes is too long to be the luck of a service that answers only some requests."""
+    """Return whether a streak of successes is too long to occur by chance in a service that fails some requests."""
     lasted_ns = int(ops.invoke_ns[streak[-1]] - ops.invoke_ns[streak[0]])
     return len(streak) >= _STEADY_STREAK or (len(streak) >= STREAK_MIN and lasted_ns >= _STEADY_NS)
 
@@ -82,7 +85,7 @@ class RequestCounts(Documented):
 
     @classmethod
     def of(cls, request: str, ops: Ops, indices: I64) -> RequestCounts:
-        """Count some requests, without those that were still waiting."""
+        """Count the outcomes of the requests at ``indices``, ignoring those that never completed."""
         ended = indices[(ops.complete_ns[indices] != NEVER) & ~ops.error_is(ABANDONED)[indices]]
         failed = ended[~ops.outcome_is(Outcome.OK)[ended]]
         errors = Counter(ops.error_text(index) or "" for index in failed.tolist())

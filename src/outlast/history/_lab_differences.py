@@ -18,17 +18,30 @@ ENTIRE_FILE: Final = "this configuration"
 LAB_GAP: Final = "lab_gap"
 """The key of the run note that names something that the user's files need and the lab lacked, such as a script."""
 FAILING_ARCHIVER: Final = "archive_command keeps failing in the lab"
-"""The value of ``LabDifference.yours`` for a difference that is not decisive, but that every report shows."""
+"""The value of ``LabDifference.yours`` if the user's ``archive_command`` fails in the lab.
+
+This difference does not change the verdict, but every report shows it.
+"""
 MANAGER_STAYS_DOWN: Final = "the manager's unit does not restart it at once"
-"""The value of ``LabDifference.yours`` that tells an assessment of a translation to leave a killed manager down."""
+"""The value of ``LabDifference.yours`` if the user's service unit does not promptly restart the cluster manager.
+
+When an assessment of a translated cluster sees this value, it leaves a killed manager down.
+"""
 SIMULATED_OPERATOR: Final = (
     "an operator acts within seconds, as Outlast did here. This cluster never fails over by itself"
 )
-"""The assumption of an assessment that rules out a pass, as a decisive difference does."""
+"""The assumption that an assessment records if Outlast had to act as the operator of a cluster without failover.
+
+This assumption rules out a pass, as a decisive difference does.
+"""
 _PLACES_MAX: Final = 3
 
 ReplacedPart = Literal["routing", "failover", "replication"]
-"""A part of a cluster: how clients reach the primary, how a standby is promoted, or what a commit waits for."""
+"""A part of a cluster that a lab can replace with a stand-in.
+
+``routing`` is how clients reach the primary, ``failover`` is how a standby is promoted, and ``replication`` is
+what a commit waits for.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,14 +49,15 @@ class LabDifference(Documented):
     """Something in the user's files that the lab replaces, drops, moves or adds.
 
     Attributes:
-        line: None if the file lacks a setting, or if the difference concerns the entire file.
+        line: The line number in ``file``. It is None if the file lacks a setting, or if the difference concerns
+            the entire file.
         yours: The setting's name, or a summary of what the files specify. It never quotes a value that may be
             a secret.
         lab: What the lab does instead.
-        decisive: Whether it can change which node is promoted, whether commits survive, whether a node
-            rejoins, or how clients find the primary.
-        replaces: The part of the user's cluster for which a translation runs its own. A failure that this part
-            can cause is ``unknown``.
+        decisive: Whether the difference can change which node is promoted, whether commits survive, whether a
+            node rejoins, or how clients find the primary.
+        replaces: The part of the user's cluster that the lab replaces with a stand-in, or None. If this part can
+            cause a check to fail, that failure becomes ``unknown``.
     """
 
     file: str

@@ -14,7 +14,11 @@ BOOKKEEPING_FUNCTIONS: Final = ("command-started", "command-ended")
 
 
 def counted_once(ops: Ops) -> Mask:
-    """Return the mask of all operations, except the observed commits of a program that reports its own operations."""
+    """Return the mask of the operations to count, so that no work of a user's program is counted twice.
+
+    If a program reports its own operations, the mask excludes the program's commits that were observed on the
+    servers.
+    """
     return ~with_function(
         ops,
         *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),

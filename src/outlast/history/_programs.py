@@ -31,7 +31,10 @@ PROGRAM_CAUSES: Final = (
     "program-repeats-error",
     "program-retried-commit",
 )
-"""Causes that lie in the user's program. The program's checks set them, and the servers' logs cannot refine them."""
+"""The IDs of the causes that lie in the user's program.
+
+The program's checks set these causes, and the analysis of the servers' logs does not replace them.
+"""
 
 
 def commit_function(workload: str) -> str:
@@ -41,7 +44,9 @@ def commit_function(workload: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class IdComparison:
-    """The result of the ``stored_ids`` query. The counts are of distinct IDs.
+    """The comparison of the IDs that a program acknowledged with the IDs that the ``stored_ids`` query returned.
+
+    The counts are of distinct IDs.
 
     Attributes:
         error: Why the query failed, or "".
@@ -70,23 +75,25 @@ class ProgramRecord:
     """The record of one workload that ran a user's program.
 
     Attributes:
-        is_measured: Whether its commits were read from the servers.
-        has_connected: False if there is no evidence that it reached the database.
-        reports_in_batches: Whether it reports its operations only once a second.
-        tables: For each key, the tables that its transactions wrote. Several keys may have the same tables.
-        changes: For each key, what they did, as "insert TABLE", "update TABLE" and "delete TABLE". It is empty in
-            runs of earlier releases.
+        is_measured: Whether the program's commits were read from the servers.
+        has_connected: False if there is no evidence that the program reached the database.
+        reports_in_batches: Whether the program reports its operations only once a second.
+        tables: The tables that a commit wrote, indexed by the ``key`` of the commit's operation. Several keys may
+            have the same tables.
+        changes: The changes that a commit made, indexed like ``tables``, as "insert TABLE", "update TABLE" and
+            "delete TABLE". It is empty in runs of earlier releases.
         unrecorded: The number of transactions that had finished but were not in the WAL when a server
             crashed.
-        skips_standby: Whether its own sessions turned off the wait for a synchronous standby.
+        skips_standby: Whether the program's sessions turned off the wait for a synchronous standby.
         gaps: Why commits may be missing from the history.
-        unchecked: The writes that Outlast cannot observe with this method.
+        unchecked: The writes that Outlast cannot observe on the servers.
         writable_ns: The times of the connection probe's commits that survived.
-        connection: What Outlast added to its connection settings.
-        last_lines: The end of its output.
-        steady_state: None on an attached cluster, and in runs of earlier releases.
-        requests: The name of each HTTP request that Outlast kept sending to it.
-        assistance: The help from Outlast that may have hidden a bug, in sentences.
+        connection: What Outlast added to the program's connection settings.
+        last_lines: The last lines of the program's output.
+        steady_state: What the program did besides committing. It is None on an attached cluster, and in runs of
+            earlier releases.
+        requests: The name of each HTTP request that Outlast kept sending to the program.
+        assistance: A description of any help that Outlast gave the program and that may have hidden a bug.
     """
 
     workload: str

@@ -14,16 +14,16 @@ The key ``review.RULE`` also corrects the warnings of that rule.
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReviewItem:
-    """One remark on the user's files.
+    """One finding of the review of the user's configuration files.
 
     Attributes:
         line: The line that is wrong, or the line of the section in which something is missing.
-        severity: An ``error`` fails the assessment.
-        summary: Describes what the file contains, and names the setting.
+        severity: How serious the finding is. An ``error`` fails the assessment.
+        summary: A description of what the file contains, which names the setting.
         rule: The name of the check, which stays the same between releases.
-        cost: What the correction gives up.
+        cost: The drawback of applying the correction.
         cluster: The name of the cluster that the file belongs to, or "".
-        is_trade_off: Whether many sound clusters choose this.
+        is_trade_off: Whether the setting is a trade-off that many well-run clusters choose on purpose.
     """
 
     file: str
@@ -40,7 +40,11 @@ class ReviewItem:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReviewedCluster:
-    """A cluster among the user's files. outage_limit_s: the longest failover that its timeouts allow, if known."""
+    """A cluster that the review found in the user's files.
+
+    Attributes:
+        outage_limit_s: The longest failover that the cluster's timeouts allow, or None if that is unknown.
+    """
 
     name: str
     files: tuple[str, ...]
@@ -49,14 +53,14 @@ class ReviewedCluster:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileReviews:
-    """The reviews of all clusters in some files."""
+    """The combined review results for all clusters in a set of files."""
 
     clusters: tuple[ReviewedCluster, ...]
     items: tuple[ReviewItem, ...]
     ignored_by_option: tuple[ReviewItem, ...] = ()
     ignored_by_comment: tuple[ReviewItem, ...] = ()
     has_manifests: bool = False
-    """Whether a cluster is an operator's. Only the rules for those use the RTO."""
+    """Whether any cluster is defined by a Kubernetes operator's manifest. Only the rules for manifests use the RTO."""
 
     @property
     def ignored(self) -> tuple[ReviewItem, ...]:
@@ -64,7 +68,7 @@ class FileReviews:
         return self.ignored_by_option + self.ignored_by_comment
 
     def renamed(self, old: str, new: str) -> FileReviews:
-        """Return a copy in which a file has another name."""
+        """Return a copy in which the file name ``old`` is replaced by ``new``."""
 
         def items(found: tuple[ReviewItem, ...]) -> tuple[ReviewItem, ...]:
             return tuple(

@@ -1,4 +1,4 @@
-"""What a user's program was seen to do besides its commits, so that before and after a fault can be compared."""
+"""Observations of what a user's program does besides committing, to compare its activity before and after a fault."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import ClassVar
 
 
 class PartKind(StrEnum):
-    """The kinds of thing that a program keeps doing, from the most specific to the least."""
+    """The kinds of regular activity that are observed in a user's program, from the most specific to the least."""
 
     PROCESSES = "processes"
     LISTEN = "listen"
@@ -23,12 +23,14 @@ class PartKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ProgramPart:
-    """One thing that a program does, with the times at which it was seen to do that.
+    """One regular activity of a user's program, such as a LISTEN or writes to a table, with the times it was seen.
 
     Attributes:
-        name: A process, a table with or without the kind of its change, some channels, or the keys of some locks.
-        times_ns: For the kinds that are counted, the samples that had as many as there were before the fault.
-        count: That number.
+        name: What the activity concerns: a process, a table (optionally with the kind of change), LISTEN
+            channels, or advisory lock keys.
+        times_ns: When the activity was seen. For a counted kind, such as processes, these are the samples in
+            which the activity was at about its strength from before the fault.
+        count: For a counted kind, the number that was seen before the fault. Otherwise 0.
     """
 
     kind: PartKind
@@ -44,8 +46,8 @@ class SocketWait:
     Attributes:
         host: The lab host at the other end.
         opened_ns: When the connection was first seen.
-        until_ns: When it was last seen waiting.
-        is_unanswered: Whether the host's kernel did not acknowledge the request either.
+        until_ns: When the connection was last seen waiting.
+        is_unanswered: Whether the request did not even get a TCP acknowledgement from the host.
     """
 
     process: str
@@ -61,12 +63,15 @@ class ErrorSeries:
     """A period in which a server kept logging an error that the program did not get before the fault.
 
     Attributes:
-        samples: How many readings of the logs, a second apart, had the error.
-        over_ns: When it could be taken to have stopped.
+        samples: The number of log polls, taken a second apart, that contained the error.
+        over_ns: The time at which the error had been absent for long enough to count as having stopped.
     """
 
     REPEATED: ClassVar[int] = 3
-    """With fewer samples, the error may just be how the program noticed the fault."""
+    """The number of samples from which an error counts as repeated.
+
+    With fewer samples, the error may just be how the program noticed the fault.
+    """
 
     node: str
     message: str
@@ -78,12 +83,12 @@ class ErrorSeries:
 
 @dataclass(frozen=True, slots=True)
 class SteadyState:
-    """The observations of one program.
+    """The observed regular activity of one user's program, before and after the faults.
 
     Attributes:
-        since_ns: When it had started to work. What it did before that was start-up.
-        connections: How many lasting connections it had before the first fault.
-        drivers: The drivers and pools that its processes were seen to use.
+        since_ns: When the program had finished its start-up and begun its regular work.
+        connections: How many long-lived connections the program had before the first fault.
+        drivers: The drivers and pools that the program's processes were seen to use.
     """
 
     since_ns: int

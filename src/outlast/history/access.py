@@ -19,7 +19,7 @@ _WORKLOADS: Final = Registry[object]("workloads")
 
 
 def workload_member(workload: str, member: str) -> Any:
-    """Return an optional attribute of the named workload, or None if it has none or is no longer installed.
+    """Return an optional attribute of the named workload, or None if the attribute or the workload is missing.
 
     This is needed because a stored history does not record how its workload names rows, or which of its
     operations are reads.
@@ -54,7 +54,7 @@ def writes(ops: Ops, read_function: str = "") -> Mask:
 
 
 def without_probes(ops: Ops, mask: Mask) -> Mask:
-    """Remove the operations of pinned clients from ``mask``, which leaves those of the application.
+    """Remove Outlast's own probes, the clients pinned to one node, from ``mask``. The application's operations remain.
 
     If that would leave nothing, the pinned clients represent the application. Only the writes that a standby
     rejected as read-only are then removed.

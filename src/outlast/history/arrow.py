@@ -1,4 +1,4 @@
-"""Converts between numpy arrays and Arrow arrays, with nulls, which nanoarrow and arro3 leave to their users.
+"""Converts between numpy arrays and Arrow arrays, including nulls, which nanoarrow and arro3 do not convert.
 
 These two small libraries replace pyarrow (see the design notes). nanoarrow builds arrays, and reads and
 writes streams. arro3 handles the compressed files and CSV. They exchange arrays through Arrow's C data

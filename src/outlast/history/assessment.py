@@ -38,9 +38,10 @@ class ConfigChange:
     """How to apply a remedy to one of the user's files.
 
     Attributes:
-        file: The file as the user named it, or "" if the change belongs in no file that was given.
+        file: The file as the user named it, or "" if the change does not belong in any of the user's files.
         diff: A unified diff without secrets, or "".
-        steps: What the diff does not do, such as a command that changes a running cluster.
+        steps: The manual steps that are needed besides the diff, such as a command that changes a running
+            cluster.
     """
 
     file: str
@@ -54,12 +55,12 @@ class TriedRemedy:
 
     Attributes:
         settings: Keys of the cluster file, in the form that ``--set`` takes.
-        cost: What the user gives up.
+        cost: The drawback of the change.
         verified: Whether every failure scenario was run on a real cluster with the recommended change, and
             showed neither this finding nor a new one. The recommendation itself is verified only if no
             finding remains.
-        corrects_review: Whether it also corrects errors that the review found.
-        result: What that run showed, or why it was not run.
+        corrects_review: Whether the change also corrects errors that the review found.
+        result: What the runs with the change showed, or why the change was not run.
         replay: The command that runs the drill with the change.
     """
 
@@ -80,19 +81,21 @@ class AssessedFinding:
     """One way in which the cluster breaks.
 
     Attributes:
-        status: ``confirmed`` if it happened on a real cluster, or ``suspected`` if it happened only in the
-            simulation.
-        failure: The title of the failure scenario that causes it.
-        runs: The number of real runs of its drill that reached a verdict.
-        failed: The number of those runs that showed it.
-        accepted: Whether it does not fail the assessment. That is the case if it is within the user's ``--rpo``,
-            comes from a drill that the simulation proposed, or has one of the next two marks.
-        remaining_risk: Whether it is downtime that no setting prevents.
-        accepted_by_name: Whether it would fail the assessment without ``--accept``.
-        by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost
-            writes.
+        status: ``confirmed`` if the problem occurred on a real cluster, or ``suspected`` if it occurred only in
+            the simulation.
+        failure: The title of the failure scenario that causes the problem.
+        runs: The number of real runs of the scenario's drill that reached a verdict.
+        failed: The number of those runs that showed the problem.
+        accepted: Whether the assessment tolerates the finding. That is the case if the finding is within the
+            user's ``--rpo``, comes from a drill that the simulation proposed, or has ``remaining_risk`` or
+            ``accepted_by_name`` set.
+        remaining_risk: Whether the finding is downtime that no setting prevents.
+        accepted_by_name: Whether the finding would fail the assessment without ``--accept``.
+        by_design: Whether the configuration allows the problem on purpose, as asynchronous replication allows
+            lost writes.
         lost_window_s: The length of the period in which the lost writes were acknowledged.
-        no_remedy: Why ``remedy`` is None. If a program was assessed, the advice for it.
+        no_remedy: Why ``remedy`` is None. If a program was assessed, this holds the advice for the program
+            instead.
         other_failures: The titles of other failure scenarios with the same kind of finding and the same
             remedy.
         outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
@@ -128,20 +131,22 @@ class TestedFailure:
     """The measured RPO and RTO of one failure scenario.
 
     Attributes:
-        meets_rpo: None if the RPO was not checked.
-        meets_rto: None if the RTO was not checked.
-        note: Why the outage is not a recovery time, or why it was not checked.
+        meets_rpo: Whether the RPO was met, or None if it was not checked.
+        meets_rto: Whether the RTO was met, or None if it was not checked.
+        note: Why ``outage_s`` does not represent a recovery time, or why the downtime was not checked.
         fails_with: The findings of this scenario that fail an assessment.
         outage_ended: False if writes had not resumed when the drill ended, or resumed only because Outlast
             repaired the fault. ``outage_s`` is then a lower bound.
-        recovery_s: The part of the outage that followed the healing, if the fault is meant to pass. The RTO
-            then applies to this figure.
-        accepted: Whether ``--accept`` names it.
-        accepted_kinds: Its findings that would fail the assessment without that.
-        remaining_risk: Why its downtime does not fail the assessment although it missed the limit, or "".
+        recovery_s: The part of the outage that followed the healing, if the scenario's fault is temporary. The
+            RTO then applies to this figure.
+        accepted: Whether ``--accept`` names this scenario.
+        accepted_kinds: The scenario's findings that would fail the assessment without ``--accept``.
+        remaining_risk: Why the scenario's downtime does not fail the assessment although it missed the limit, or
+            "".
     """
 
-    __test__ = False  # pytest would collect it by its name
+    # Keep pytest from collecting this class, whose name starts with "Test".
+    __test__ = False
 
     name: str
     title: str
@@ -174,7 +179,7 @@ class UntestedItem:
 
 @dataclass(frozen=True, slots=True)
 class SimulationEffort:
-    """How much was simulated."""
+    """How many scenarios the simulation ran, and for how many seconds."""
 
     scenarios: int
     seconds: float
@@ -206,19 +211,20 @@ class Assessment:
         review: The results of reviewing the user's files, which needs no lab.
         versions: The version of each program that ran.
         unobserved: What the labs had to assume about the user's hosts.
-        assumed: What the labs did for the cluster in place of the user's own means, such as restarting a service.
+        assumed: What the labs did for the cluster as a stand-in for the user's own tooling, such as restarting a
+            service.
         only: The names of the failures that ``--only`` selected.
-        not_selected: The names of the others, and of those that permissions exclude. If there
-            are any, the verdict is never ``pass``, and no fix is verified.
+        not_selected: The names of the failures that ``--only`` left out or that missing permissions exclude. If
+            there are any, the verdict is never ``pass``, and no fix is verified.
         selected_verdict: The verdict on the selected failures alone, or None if none was left out.
         accepted: The names of the failures that ``--accept`` accepted.
         simulated_with_fix: Whether the simulation and its drills used the recommended change.
-        place: Where the failures happened, or "" for labs.
-        in_place: Whether they happened on the user's own cluster, where no fix can be tried.
+        place: Where the failures were injected, or "" if they were injected in labs.
+        in_place: Whether the failures were injected on the user's own cluster, where no fix can be tried.
         stopped: The state that the cluster was left in and how to repair it, or "" if it needs no repair.
         tested_before: The results of the same cluster before its configuration last changed.
         compared_with: The directory of the assessment that has those results.
-        program: The command of the program that was assessed, or "" if the cluster was.
+        program: The command of the program that was assessed, or "" if the assessment was of a cluster.
     """
 
     verdict: Literal["pass", "fail", "unknown"]

@@ -35,7 +35,7 @@ def in_use(folder: Path) -> Iterator[None]:
     """Mark a directory as belonging to a running assessment, until the block or the process ends."""
     handle = os.open(folder, os.O_RDONLY)
     try:
-        with contextlib.suppress(OSError):  # a file system without locks
+        with contextlib.suppress(OSError):  # the file system may not support locks
             fcntl.flock(handle, fcntl.LOCK_SH)
         yield
     finally:

@@ -31,7 +31,10 @@ FORMAT: Final = "outlast-campaign"
 VERSION: Final = 1
 DRILL: Final = "drill"
 SYSTEM: Final = "system"
-"""The keys with which a cell names its drill, and its preset or cluster file. Any other key is a setting."""
+"""The keys (``DRILL``, ``SYSTEM``) that select the drill and the preset or cluster file of a campaign cell.
+
+A cell is a group of runs with the same ``key=value`` pairs. Any other key in a cell is a setting.
+"""
 _ROWS: Final = "runs.jsonl"
 _PARQUET: Final = "runs.parquet"
 _STORES: Final = "stores"
@@ -65,7 +68,7 @@ class CampaignRun:
     """The row of a finished run. A measurement is None if no check produced it.
 
     Attributes:
-        settings: The settings of the run's cell.
+        settings: The settings of the run's cell, which is its group of runs in the campaign.
         number: The run's number within its cell.
         tries: How many times the run was started.
         signature: What failed and why, without the details that vary between runs. It is "" for a pass.
@@ -120,10 +123,10 @@ class CampaignRows:
             self.runs.append(run)
 
     def discard(self, store: str) -> None:
-        """Discard the stored data of a run that passed or is being retried. This base class keeps it."""
+        """Discard the stored data of a run that passed or is being retried. This base class does nothing."""
 
     def close(self) -> None:
-        """Called after the last run."""
+        """Finish the campaign after its last run. This base class does nothing."""
 
 
 class CampaignStore(CampaignRows):
@@ -132,7 +135,10 @@ class CampaignStore(CampaignRows):
     def __init__(
         self, folder: Path, plan: CampaignPlan, runs: Sequence[CampaignRun] = (), end: int = 0
     ) -> None:
-        """``end`` is the offset in ``runs.jsonl`` at which the last complete row ends."""
+        """Open a campaign in ``folder``.
+
+        ``end`` is the offset in ``runs.jsonl`` at which the last complete row ends.
+        """
         super().__init__(plan, runs)
         self.folder = folder
         self._end = end
@@ -206,7 +212,8 @@ class CampaignStore(CampaignRows):
                 shutil.rmtree(folder, ignore_errors=True)
         if not self.runs:
             return
-        from arro3.io import read_json, write_parquet  # imported late, because readers do not need it
+        # Imported late, because code that only reads a campaign does not need it.
+        from arro3.io import read_json, write_parquet
 
         try:
             with atomic_path(self.folder / _PARQUET) as new:
@@ -225,7 +232,8 @@ def _read_rows(path: Path) -> tuple[list[CampaignRun], int]:
 
 def _schema() -> Schema:
     """Return the Arrow schema of the rows, which is derived from the fields of ``CampaignRun``."""
-    from arro3.core import DataType, Field, Schema  # imported late, because readers do not need it
+    # Imported late, because code that only reads a campaign does not need it.
+    from arro3.core import DataType, Field, Schema
 
     kinds = {
         "int": DataType.int64(),

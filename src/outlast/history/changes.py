@@ -18,7 +18,9 @@ CHANGES_FILE: Final = "changes.jsonl"
 
 @dataclass(frozen=True, slots=True)
 class StreamStarted:
-    """The consumer began to stream from a node. The server starts at the later of ``offset_lsn`` and ``slot_lsn``.
+    """The event that the consumer began to stream from a node.
+
+    The server starts at the later of ``offset_lsn`` and ``slot_lsn``.
 
     Attributes:
         offset_lsn: The position at which the consumer asked to start.
@@ -39,7 +41,7 @@ class StreamStarted:
 
 @dataclass(frozen=True, slots=True)
 class RowDelivered:
-    """An inserted row arrived together with its commit. ``lsn`` is the end of the commit record."""
+    """The event that the consumer received a committed insert. ``lsn`` is the end of the commit record."""
 
     value: int
     lsn: int
@@ -47,7 +49,7 @@ class RowDelivered:
 
 @dataclass(frozen=True, slots=True)
 class StreamBroke:
-    """The stream ended or could not start. ``sqlstate`` is "" unless the server sent one."""
+    """The event that the stream ended or could not start. ``sqlstate`` is "" unless the server sent one."""
 
     sqlstate: str
     message: str
@@ -55,7 +57,7 @@ class StreamBroke:
 
 @dataclass(frozen=True, slots=True)
 class StreamDrained:
-    """After the writers had stopped, the consumer caught up with the primary's WAL at lsn."""
+    """The event that the consumer caught up with the primary's WAL at ``lsn``, after the writers had stopped."""
 
     lsn: int
 

@@ -51,7 +51,7 @@ class ClusterLogs(Documented):
 
     @property
     def nodes(self) -> list[str]:
-        """The nodes that have lines."""
+        """The names of the nodes that have log lines, sorted."""
         return sorted({line.node for line in self.lines})
 
 

@@ -1,4 +1,4 @@
-"""A setting in which a lab differed from its program's default, as a run stores it."""
+"""The settings in which a lab differed from its programs' defaults, as a run stores them."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ DIFFERENCES: Final = "differences"
 
 @dataclass(frozen=True, slots=True)
 class SettingDifference(Documented):
-    """One setting of one program.
+    """A setting whose value in the lab differed from the default of its program, such as PostgreSQL or Patroni.
 
     Attributes:
         default: The program's own default. It is "" if the setting is unset by default, and None if Outlast
             does not know it.
-        stated: Whether the cluster file, the drill or ``--set`` specified it. Otherwise, Outlast or its
-            profile chose it.
-        affects_failover: Whether it can change when a failover happens, what it loses or how long clients
-            wait.
+        stated: Whether the cluster file, the drill or ``--set`` set the value explicitly. Otherwise, Outlast or
+            its profile chose the value.
+        affects_failover: Whether the setting can change when a failover happens, what the failover loses or how
+            long clients wait.
     """
 
     program: str

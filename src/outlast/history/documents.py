@@ -33,7 +33,7 @@ class Documented:
 
 
 def document_of(value: Any, keys: str = "", /, **given: object) -> dict[str, JSON]:
-    """Convert a dataclass to a JSON document. A nested value that has a ``to_document`` method is converted by it.
+    """Convert a dataclass to a JSON document. Nested values use their ``to_document`` method if they have one.
 
     Args:
         value: The dataclass.

@@ -17,7 +17,7 @@ class Dropped:
 
     Attributes:
         counts: The number of dropped events, by reason.
-        acknowledged: The functions that dropped events report as ``ok``.
+        acknowledged: The function names of the dropped events whose type is ``ok``.
     """
 
     counts: Mapping[str, int]
@@ -34,11 +34,14 @@ class Dropped:
 
 @dataclass(frozen=True, slots=True)
 class ForeignOps(Ops):
-    """Operations that were built by pairing events. ``dropped`` holds the remaining events, or is None."""
+    """Operations that were built by pairing events.
+
+    ``dropped`` summarises the events that were not paired, or is None.
+    """
 
     dropped: Dropped | None = field(default=None, repr=False)
 
 
 def dropped_from(ops: Ops) -> Dropped | None:
-    """Return the events that the reader of these ops dropped, None if there were none."""
+    """Return a summary of the events that were dropped while reading ``ops``, or None if there were none."""
     return ops.dropped if isinstance(ops, ForeignOps) else None

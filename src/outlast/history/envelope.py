@@ -11,7 +11,10 @@ from outlast.errors import HistoryError
 from outlast.former_name import FORMER_NAME
 
 RUN_VERSION: Final = 1
-"""The format version of ``run.json``. It is defined here so that listings need not import the store, and Arrow."""
+"""The format version of ``run.json``.
+
+It is defined here so that commands that list runs need not import ``store``, which loads Arrow.
+"""
 
 
 def read_envelope(path: Path, kind: str, newest: int) -> dict[str, Any]:

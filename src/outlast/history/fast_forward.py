@@ -1,4 +1,7 @@
-"""What fast-forward did after a power-off, as a run stores it in the details of the fault."""
+"""The record of fast-forward, which skips the wait for failure detection after a power-off.
+
+A run stores this record in the details of the fault.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,12 @@ from outlast.history.documents import Documented
 from outlast.history.history import FaultRecord
 
 FAST_FORWARD: Final = "fast_forward"
-"""The name that the drill's key, the entry in a fault's details, and the check all share."""
+"""The name that is used for fast-forward as a drill key, as a key in a fault's details, and as a check."""
 
 SKIPPED_DETECTION: Final = (
     "Fast-forward: detection was skipped, so downtime and availability were not checked"
 )
-"""The notice in a report that covers many runs."""
+"""The notice about fast-forward in a report that covers many runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,5 +50,5 @@ def detection_skips(faults: Iterable[FaultRecord]) -> list[DetectionSkip]:
 
 
 def is_fast_forwarded(faults: Iterable[FaultRecord]) -> bool:
-    """Whether the detection of at least one node was skipped."""
+    """Return whether failure detection was skipped for at least one node."""
     return any(skip.skipped for skip in detection_skips(faults))

@@ -25,7 +25,7 @@ JSON = str | int | float | bool | None | list["JSON"] | dict[str, "JSON"]
 
 
 POWER_LOSS: Final = "power_loss"
-"""The fault that discards whatever was not synced to disk."""
+"""The name of the fault that discards whatever was not synced to disk."""
 
 
 class Ending(StrEnum):
@@ -36,7 +36,7 @@ class Ending(StrEnum):
     RECOVERED = "recovered"
     """The cluster got rid of the fault by itself, for example by restarting a killed process."""
     INTERRUPTED = "interrupted"
-    """Another step of the timeline ended it, for example by powering off its host."""
+    """Another step of the timeline ended the fault, for example by powering off the target's host."""
     LEAKED = "leaked"
     """The fault ended although it should have lasted, so the run did not test what it was meant to test."""
     HUNG = "hung"
@@ -48,16 +48,16 @@ class FaultRecord:
     """One injection of a fault.
 
     Attributes:
-        targets: The nodes or hosts to which it was applied.
-        planned_ns: When the plan scheduled it.
+        targets: The nodes or hosts to which the fault was applied.
+        planned_ns: When the plan scheduled the injection.
         started_ns: When the injection began.
         at_ns: When the injection returned.
         healing_ns: When the healing began, or None if it never did.
         healed_ns: When the healing finished, or None if it never did.
         effective: Whether ``evidence`` shows that the fault took effect, or None if that is unknown.
         details: The choices that the injection made, and what was measured of its effect.
-        ended_ns: When its effect ended, if that was before the healing.
-        ending: Why it ended early, as an ``Ending``, or "" if it lasted until it was healed.
+        ended_ns: When the fault's effect ended, if that was before the healing.
+        ending: Why the fault ended early, as an ``Ending``, or "" if it lasted until it was healed.
         ending_evidence: The evidence for ``ending``.
     """
 
@@ -92,7 +92,7 @@ class FaultRecord:
 
 
 def excused_nodes(faults: Iterable[FaultRecord]) -> frozenset[str]:
-    """Return the members that need not be back at the end of a run, because they are never healed or restarted."""
+    """Return the members that need not be back at the end of a run: their fault is never healed, or they stay down."""
     return frozenset(
         name for fault in faults for name in (fault.targets if fault.permanent else fault.left_down)
     )
@@ -105,7 +105,7 @@ def means(details: Mapping[str, JSON]) -> tuple[str, ...]:
 
 
 NO_POSITION: Final = "running, position not shown"
-"""The state of a node that responds, but refuses to report its timeline or its log position."""
+"""The ``NodeObservation.state`` of a node that responds, but does not report its timeline or its log position."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,8 +118,8 @@ class NodeObservation:
             report on a standby. ``consensus`` names the member that leads the consensus store, with the role
             ``leader``.
         role: ``primary``, ``standby``, or "" if the node did not respond.
-        timeline: 0 if it is unknown.
-        lsn: 0 if it is unknown.
+        timeline: The node's timeline, or 0 if it is unknown.
+        lsn: The node's WAL position, or 0 if it is unknown.
         state: For the source ``replication``, this is the standby's state as the primary reports it.
         durability: What a primary waits for before it acknowledges a commit. It is ``off`` (nothing),
             ``local`` (its own disk, because of ``synchronous_commit``), ``async`` (its own disk, because no
@@ -150,7 +150,7 @@ TOOL: Final = "tool"
 
 @dataclass(frozen=True, slots=True)
 class ResourceSample:
-    """A member's resource usage at one moment: anonymous resident memory, open descriptors, and its host's files."""
+    """A member's resource usage at one moment: anonymous resident memory, open file descriptors and disk space."""
 
     at_ns: int
     node: str
@@ -204,11 +204,12 @@ class FinalRead:
 
     Attributes:
         at_ns: When the read from ``primary`` began.
-        values: Sorted int64 values by workload name. A workload's other data is named after it.
+        values: Sorted int64 values by workload name. Any further arrays of a workload have keys that start with
+            the workload's name.
         contents: One entry for each node that was compared.
         missing: The nodes that did not return or catch up.
-        timeline_starts: Each surviving timeline, with the LSN at which it left its parent.
-        strays: The values, by workload, of reachable nodes that differ from the primary.
+        timeline_starts: Each surviving timeline, with the LSN at which it forked from its parent.
+        strays: For each reachable node whose data differs from the primary's, that node's values by workload.
         removed: The nodes that were removed during the run.
     """
 
@@ -253,12 +254,19 @@ class RestoredRead:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The input of a checker. Histories from other tools have only operations.
+    """The record of a run, which is the input of every checker. Histories from other tools have only operations.
 
-    The workload ran from ``start_ns`` to ``end_ns``, in monotonic time; ``complete`` is False if it ended early.
-    Where they were recorded, ``said`` holds log excerpts, ``lateness`` Outlast's own delays, ``restored`` the result
-    of a restore, and ``changes`` the logical replication stream. The samples in ``resources`` and the probe's
-    attempts in ``connections`` are ordered by time. ``features`` is None unless the cluster recovered from a fault.
+    Attributes:
+        start_ns, end_ns: When the workload started and ended, in monotonic time.
+        complete: False if the workload ended early.
+        restored: The result of a restore from backup, or None if there was no restore.
+        lateness: Outlast's own delays and the machine's load, or None if they were not recorded.
+        said: Excerpts from the cluster's logs.
+        changes: What a logical replication consumer received.
+        resources: The samples of resource usage, ordered by time.
+        connections: The connection probe's attempts, ordered by time.
+        features: The observations of the cluster's features. It is None unless the cluster recovered from a
+            fault.
     """
 
     ops: Ops

@@ -1,4 +1,4 @@
-"""Outlast's own delays during a run, and how long it and the cluster had to wait for a CPU."""
+"""Outlast's own delays during a run, and how long Outlast and the cluster had to wait for a CPU."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 from outlast.units import NS_PER_S
 
 SPAN_NS_MIN: Final = NS_PER_S // 2
-"""The shortest period that is evaluated. Over a few milliseconds, any machine can look overloaded."""
+"""The shortest period over which CPU pressure is computed. Over a few milliseconds, any machine can look overloaded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,8 +34,8 @@ class Lateness:
     def shares(self, start_ns: int, end_ns: int) -> tuple[float, float]:
         """Return CPU pressure and steal time between two times, each as a fraction from 0 to 1.
 
-        The period is extended to the nearest samples. If they span less than ``SPAN_NS_MIN``, both results
-        are 0.
+        The period is extended to the nearest samples. If those samples span less than ``SPAN_NS_MIN``, both
+        results are 0.
         """
         moments = [sample[0] for sample in self.samples]
         first = max(0, bisect_right(moments, start_ns) - 1)

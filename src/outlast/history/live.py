@@ -81,7 +81,7 @@ class Live:
 
     @property
     def is_running(self) -> bool:
-        """Whether the run has no verdict and its status is recent. A stale status suggests that it was killed."""
+        """Whether the run has no verdict and its status is recent. A stale status suggests that the run was killed."""
         return self.verdict is None and seconds_between(self.at_ns, now_ns()) < STALE_S
 
     @property

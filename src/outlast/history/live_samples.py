@@ -46,10 +46,10 @@ class SampleWriter:
 
 
 def read_samples(folder: Path, lab: str, since_ms: int) -> list[tuple[int, Live]]:
-    """Return a run's samples since ``since_ms``, as (wall-clock time in ms, sample), or [] if it ran on another lab.
+    """Return a run's samples since ``since_ms``, as (wall-clock time in ms, sample), oldest first.
 
-    The run's faults are attached to the last sample of the ``load`` phase. Lines that cannot be read are
-    skipped.
+    The result is [] if the run was not on ``lab``. The run's faults are attached to the last sample of the
+    ``load`` phase. Lines that cannot be read are skipped.
     """
     path = folder / SAMPLES_FILE
     try:

@@ -21,7 +21,7 @@ NEVER: Final = np.iinfo(np.int64).max
 """The ``complete_ns`` and ``complete_pos`` of an operation that never completed. It stays open forever."""
 
 NOT_OURS: Final = -1
-"""Represents, in a final read, a row whose contents the workload did not write. It is never displayed."""
+"""The value in a final read that stands for a row that the workload did not write. It is never displayed."""
 
 NONE: Final = np.iinfo(np.int64).min
 """The ``key`` or ``value`` of an operation that has none."""
@@ -31,9 +31,9 @@ UNSENT: Final = "not sent: every client is busy"
 
 ABORTED: Final = "aborted on purpose"
 ABANDONED: Final = "abandoned on purpose"
-"""The errors of transactions that the database served, but that their client chose not to commit."""
+"""The error texts (``ABORTED``, ``ABANDONED``) of operations that their client chose not to finish or commit."""
 NO_ROW: Final = "a row that it needs is not there"
-"""The error of a transaction that its client rolled back, such as a transfer from an empty account."""
+"""The error text of a transaction that its client rolled back for lack of data, such as an empty account."""
 
 I64 = npt.NDArray[np.int64]
 F64 = npt.NDArray[np.float64]
@@ -47,24 +47,30 @@ class Outcome(IntEnum):
     """How an op ended, as its client saw it."""
 
     OK = 0
-    """Acknowledged."""
+    """The operation was acknowledged."""
     FAIL = 1
-    """Certainly did not happen."""
+    """The operation certainly did not take effect."""
     INFO = 2
-    """Unknown: it may have happened, may happen later, or never."""
+    """The outcome is unknown: the operation may have taken effect, may do so later, or may never do so."""
     LOCAL = 3
-    """Committed locally, with a warning, because the wait for a synchronous standby was cancelled."""
+    """The operation was committed only locally, with a warning: the wait for a synchronous standby was cancelled."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ops:
-    """Client operations as columns, ordered by ``invoke_pos``. Each ``process`` runs one operation at a time.
+    """Client operations as columns, with one row per operation, ordered by ``invoke_pos``.
 
-    ``f``, ``node`` and ``error`` are indices into ``f_names``, ``node_names`` and ``error_names``, or −1 for none.
-    ``key`` and ``value`` are integers or NONE. The optional ``payload`` column holds structured values as JSON. The
-    ``_ns`` columns are monotonic times, and the ``_pos`` columns number all events from 0; an unfinished operation
-    completes at NEVER. ``timeline`` and ``lsn`` are 0 if unknown. ``key_names`` and ``process_names`` decode keys and
-    processes that are stored as codes. ``probes`` lists Outlast's own processes.
+    Attributes:
+        process: The client that ran the operation. Each process runs one operation at a time.
+        f, node, error: Indices into ``f_names``, ``node_names`` and ``error_names``, or −1 for none.
+        key, value: The operation's key and value as integers, or NONE.
+        invoke_ns, complete_ns: The monotonic times of the invocation and the completion. An unfinished operation
+            completes at NEVER.
+        invoke_pos, complete_pos: The positions of these two events among all events, counted from 0.
+        timeline, lsn: The timeline and WAL position at which the operation was served, or 0 if unknown.
+        payload: Structured values as JSON, or None if no operation has one.
+        key_names, process_names: The display names of the keys and processes that are stored as codes.
+        probes: The processes that are Outlast's own probes and not part of the application.
     """
 
     process: I32

@@ -10,9 +10,9 @@ class OperatorAction:
     """One operator action.
 
     Attributes:
-        at_ns: The monotonic time at which it began.
-        action: Its name, as in a drill's ``operator`` key.
-        node: The member that it applied to.
+        at_ns: The monotonic time at which the action began.
+        action: The action's name, as in a drill's ``operator`` key.
+        node: The member that the action applied to.
         detail: What was done, as a clause.
     """
 

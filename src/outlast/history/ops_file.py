@@ -38,12 +38,13 @@ _NAMED: Final = {"f": np.int16, "node": np.int16, "error": np.int32}
 def write_ops(path: Path, ops: Ops) -> None:
     """Write operations to a file atomically. Raises HistoryError if that fails."""
     named = {name: arrow.labels(getattr(ops, name), getattr(ops, f"{name}_names")) for name in _NAMED}
-    starts = range(0, max(1, len(ops)), _BATCH_OPS)  # at least one batch, because it holds the names
+    # Write at least one batch, even without operations, because the batch holds the name dictionaries.
+    starts = range(0, max(1, len(ops)), _BATCH_OPS)
     batches = [arrow.record_batch(_columns(ops, named, slice(start, start + _BATCH_OPS))) for start in starts]
     try:
         with atomic_path(path) as new:
             write_ipc(Table.from_batches(batches), new, compression="zstd")
-    except Exception as error:  # arro3 raises no narrower class
+    except Exception as error:  # arro3 raises plain Exception
         raise HistoryError(f"cannot write the file: {error}", file=str(path)) from error
 
 
@@ -63,7 +64,7 @@ def load_ops(path: Path) -> Ops:
     try:
         batches = [na.c_array(batch) for batch in read_ipc(path)]
         return _ops([arrow.fields(batch) for batch in batches])
-    except Exception as error:  # arro3 raises no narrower class
+    except Exception as error:  # arro3 raises plain Exception
         raise HistoryError(f"cannot read the stored operations: {error}", file=str(path)) from error
 
 

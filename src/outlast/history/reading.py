@@ -29,7 +29,7 @@ _ATTEMPTS_MAX: Final = 50
 
 Column = npt.NDArray[Any]
 Tag = tuple[int, str, int, str]
-"""How an op ended: outcome, node, timeline, error."""
+"""The fields that describe how an operation ended: (outcome, node, timeline, error)."""
 
 _OPEN: Final[Tag] = (int(Outcome.INFO), "", 0, "")
 
@@ -49,7 +49,10 @@ class LiveCounts:
 
 @dataclass(frozen=True, slots=True)
 class _Names:
-    """A recording's name table: function names and tags, indexed by code. Tag 0 means that an op is still open."""
+    """A recording's name table: its function names and its tags (see ``Tag``), indexed by code.
+
+    Tag 0 means that an operation is still open.
+    """
 
     functions: list[str]
     tags: list[Tag]
@@ -57,10 +60,10 @@ class _Names:
 
 @dataclass(frozen=True, slots=True)
 class _Part:
-    """The valid rows that were copied from one half of a tail.
+    """The valid rows that were copied from one half of a recording's double buffer (see ``tail.py``).
 
     Attributes:
-        generation: The generation of that half.
+        generation: The sequence number of that half, which grows by one each time the writer switches halves.
         payloads: One payload per row, or None if no row has one.
     """
 
@@ -116,9 +119,10 @@ def read_new(path: Path, batches: int = 0) -> tuple[Ops, int]:
 
 
 def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
-    """Return the operations in these recordings' tails that are open or that completed after ``since_ns``.
+    """Return the recent operations of these recordings: those that are open or completed after ``since_ns``.
 
-    Only the tails are read, so the cost does not grow with the length of the run. Raises HistoryError.
+    Only the memory-mapped buffers of the newest operations (the tails) are read. Operations that have already
+    left the tails are missed, but the cost does not grow with the length of the run. Raises HistoryError.
     """
     nothing = {name: np.empty(0, np.int64) for name in COLUMNS}
     recorded = [_Recording(_Names([], [_OPEN]), nothing, None)]
@@ -139,17 +143,18 @@ def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
 def live_counts(folder: Path) -> tuple[LiveCounts, ...]:
     """Return the current counts of each worker in ``folder``, sorted by name. The workers may still be writing.
 
-    This reads only the memory-mapped tails, so it takes well under a millisecond per worker, however long the
-    run is.
+    This reads only each worker's memory-mapped buffer (its tail), so it takes well under a millisecond per
+    worker, however long the run is.
     """
     tails = ((path, open_tail(path / TAIL_FILE)) for path in recordings(folder))
     return tuple(_count(path, tail) for path, tail in tails if tail is not None)
 
 
 def recent_latencies_ms(folder: Path, since_ns: int) -> npt.NDArray[np.float64]:
-    """Return the latencies of the acknowledgements in all workers' tails that completed after ``since_ns``.
+    """Return the latencies, in ms, of the recent acknowledged operations that completed after ``since_ns``.
 
-    The tails are read without synchronisation, so a row that is being overwritten may be missing.
+    Only the workers' memory-mapped buffers (the tails) are read, and without synchronisation, so a row that is
+    being overwritten may be missing.
     """
     latencies = [np.empty(0, dtype=np.float64)]
     for path in recordings(folder):
@@ -190,7 +195,7 @@ def _count(path: Path, tail: Tail) -> LiveCounts:
 
 
 def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, int]]:
-    """Return a consistent copy of both halves, and the tail's generations at the time of the copy."""
+    """Return a consistent copy of both halves of a double buffer, and their generation numbers at that moment."""
     for _ in range(_ATTEMPTS_MAX):
         generations = tail.generations()
         parts = _parts(tail, 0)
@@ -202,14 +207,17 @@ def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, 
 
 
 def _parts(tail: Tail, sealed: int) -> list[_Part]:
-    """Copy the valid rows of the halves that are newer than generation ``sealed``. See ``tail.py`` for the rules."""
+    """Copy the valid rows from each half of the double buffer whose generation is newer than ``sealed``.
+
+    ``tail.py`` describes which rows are valid.
+    """
     older, newest = sorted(tail.halves, key=lambda half: int(half.state[0]))
     parts = [_part(older, with_open=False), _part(newest, with_open=True)]
     return [part for part in parts if part.generation > sealed]
 
 
 def _filled(half: Half) -> int:
-    """Return how many rows are in use, without touching the memory pages of most unused rows."""
+    """Return how many rows of a buffer half are in use, without touching the memory pages of most unused rows."""
     count = 256
     while True:
         # Rows fill up in order, and invoke_ns is stored last.
@@ -239,7 +247,8 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
         return _Recording(_names(path / NAMES_FILE), nothing, None), 0
     parts, generations = _steady_parts(path, tail)
     newest = max(generations[1:])
-    # stop there: a live writer may since have sealed the half that was copied
+    # Read no batches beyond the previous generation. A live writer may have flushed the newest half since it was
+    # copied, and its operations would then be counted twice.
     batches = _batches(path / OPS_FILE, newest - 1)
     if len(batches) < newest - 2:
         raise HistoryError(
@@ -260,7 +269,7 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
 
 
 def _batches(path: Path, count: int) -> list[CArray]:
-    """Return up to ``count`` complete batches of a stream. The rows of a truncated batch are still in the tail."""
+    """Return up to ``count`` complete batches of a stream. The rows of a truncated batch are still in the tail file."""
     batches: list[CArray] = []
     if not path.exists():
         return batches

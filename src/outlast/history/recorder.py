@@ -133,7 +133,7 @@ class Recorder:
         return code
 
     def tag(self, outcome: Outcome, node: str = "", timeline: int = 0, error: str = "") -> int:
-        """Return the tag for a combination of completion fields, for use with ``complete``.
+        """Return the *tag* for ``complete``: a small integer that encodes an outcome, node, timeline and error.
 
         Args:
             node: The node that answered, or "" if it is unknown.
@@ -172,7 +172,8 @@ class Recorder:
             if key is not None:
                 pack_key(self._table, row, key)
             pack_invocation(self._values, row, value, client, f, at_ns)
-        except struct.error:  # the half is full; catching this avoids a bounds check on every call
+        # The active half of the double buffer is full. Catching this error avoids a bounds check on every call.
+        except struct.error:
             if row < len(self._table):
                 raise
             self._seal()
@@ -193,7 +194,7 @@ class Recorder:
         """Attach a JSON payload to the client's open operation, replacing any earlier one.
 
         Raises:
-            HarnessError: The payload does not fit in the heap of one half.
+            HarnessError: The payload does not fit in the recorder's payload buffer.
         """
         text = payload.encode()
         if self._attach(client, text):
@@ -206,11 +207,12 @@ class Recorder:
         return self._tail.halves[self._half].attach(self._open_rows[client] // ROW_BYTES, text)
 
     def close(self) -> None:
-        """Seal all completed operations and close the files. Operations that are still open stay open forever."""
+        """Flush all completed operations and close the files. Operations that are still open stay open forever."""
         if not self._failed:
             self._seal()
             self._writer.close()
-        with suppress(OSError) if self._failed else nullcontext():  # closing retries the failed write
+        # Closing the file retries the failed write, so ignore that error.
+        with suppress(OSError) if self._failed else nullcontext():
             self._sink.close()
         os.close(self._names_fd)
 
@@ -229,10 +231,10 @@ class Recorder:
         self._row = row
 
     def _seal(self) -> None:
-        """Move the open operations to the other half, continue there, and write the completed ones as a batch.
+        """Switch to the other half of the double buffer, and write the completed operations to the stream as a batch.
 
-        The order of these steps matters. Wherever the process is killed, the rules in ``tail.py`` must count
-        every operation exactly once.
+        The open operations are first copied to the other half. The order of these steps matters. Wherever the
+        process is killed, the rules in ``tail.py`` must count every operation exactly once.
         """
         full, fresh = self._tail.halves[self._half], self._tail.halves[1 - self._half]
         used = full.rows[: self._row // ROW_BYTES]
@@ -261,15 +263,15 @@ class Recorder:
             self._writer.write_array(na.c_array_from_buffers(SCHEMA, len(rows), [None], children=arrays))
             self._sink.flush()
         except (OSError, RuntimeError) as error:  # nanoarrow raises RuntimeError, even for a full disk
-            # A batch's position in the stream is its generation, so no batch may follow a missing one. Both
-            # halves are left intact.
+            # Stop writing. Readers identify a batch by its position in the stream, so no batch may follow a missing
+            # one. Both halves of the double buffer are left intact, so that their operations can still be read.
             self._failed = True
             raise HistoryError(
                 f"cannot write the recording: {error}", file=str(self.folder / OPS_FILE)
             ) from error
 
     def _count(self, used: Rows, generation: int) -> None:
-        """Add the sealed ops to the totals for ``live_counts``."""
+        """Add the operations that were just flushed to the running totals that ``live_counts`` reads."""
         outcome = np.array(self._outcomes, dtype=np.int64)[used["tag"]]
         acks = used["complete_ns"][outcome == Outcome.OK]
         by_outcome = np.bincount(outcome, minlength=_OPEN + 1)[:_OPEN]

@@ -197,7 +197,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
 
 
 def _all_values(final: FinalRead) -> dict[str, I64]:
-    """Return the arrays of a final read by name. Those of a node that differs are named ``node/workload``."""
+    """Return the arrays of a final read by name. A diverged node's arrays are named ``node/workload``."""
     strays = {
         f"{node}/{name}": array for node, values in final.strays.items() for name, array in values.items()
     }

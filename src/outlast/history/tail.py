@@ -3,10 +3,10 @@
 A write to mapped memory is in the page cache at once, so SIGKILL never loses anything that was written. Only
 a crash of the machine itself would.
 
-The file consists of a header page and two halves. Each half has a generation number, a table of fixed-width
-rows (one per operation, in order of invocation) and a heap of payloads. The writer fills one half. When that
-is full, the writer moves the few open operations to the other half and *seals* the full one: its completed
-operations become batch number ``generation`` of the Arrow stream next to the tail.
+The file consists of a header page and a double buffer of two *halves*. Each half has a generation number, a table
+of fixed-width rows (one per operation, in order of invocation) and a heap of payloads. The writer fills one half.
+When that is full, the writer moves the few open operations to the other half and *seals* the full one: its
+completed operations become batch number ``generation`` of the Arrow stream next to the tail.
 
 A reader applies these rules, which count every operation exactly once wherever the writer was stopped:
 
@@ -72,26 +72,32 @@ _ENTRY: Final = struct.Struct("<II")
 Bytes = npt.NDArray[np.uint8]
 Words = npt.NDArray[np.int64]
 Rows = npt.NDArray[Any]
-"""Structured array of ``ROW``."""
+"""A structured numpy array whose dtype is ``ROW``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Half:
-    """Views of one half of a tail. ``state`` holds the generation and the number of heap bytes in use."""
+    """Views of one half of the tail file's double buffer.
+
+    Attributes:
+        state: Two integers: the half's generation (its sequence number), and the number of heap bytes in use.
+        rows: One row per operation.
+        heap: The operations' JSON payloads.
+    """
 
     state: Words
     rows: Rows
     heap: Bytes
 
     def clear(self) -> None:
-        """Empty the half. Its generation is set to 0 first, so that readers ignore it."""
+        """Empty this half of the double buffer. Its generation is set to 0 first, so that readers ignore the half."""
         self.state[0] = 0
         self.rows.view(np.uint8)[:] = 0
         self.rows["key"] = NONE
         self.state[1] = 0
 
     def attach(self, row: int, text: bytes) -> bool:
-        """Append a row's payload to the heap. Return False if there is no room."""
+        """Append a row's payload to this half's heap. Return False if there is no room."""
         used = int(self.state[1])
         end = used + _ENTRY.size + len(text)
         if end > len(self.heap):
@@ -119,10 +125,10 @@ class Tail:
 
     Attributes:
         first_process: Client i in the rows is process ``first_process + i`` in the history.
-        sealed: One word, which holds the newest generation that ``totals`` includes.
-        totals: Two rows that are written alternately, so that the one that ``sealed`` selects is always
-            complete. A row holds the number of operations for each ``Outcome``, and ends with the time of the
-            latest acknowledgement in ns.
+        sealed: A one-element array that holds the newest generation that ``totals`` includes.
+        totals: Two rows that are written alternately, so that row ``sealed % 2`` is always complete. A row holds
+            the number of operations for each ``Outcome``, and ends with the time of the latest acknowledgement in
+            ns.
     """
 
     first_process: int
@@ -131,11 +137,11 @@ class Tail:
     halves: tuple[Half, Half]
 
     def generations(self) -> tuple[int, int, int]:
-        """Return (sealed generation, generation of each half)."""
+        """Return the newest generation that the totals include, then the generation of each half of the buffer."""
         return int(self.sealed[0]), int(self.halves[0].state[0]), int(self.halves[1].state[0])
 
     def seal(self, generation: int, outcomes: npt.NDArray[np.int64], last_ack_ns: int) -> None:
-        """Add a sealed generation's operation counts and its latest acknowledgement to the totals."""
+        """Add the operation counts and the latest acknowledgement time of a flushed generation to the totals."""
         before, after = self.totals[(generation - 1) % 2], self.totals[generation % 2]
         after[: len(outcomes)] = before[: len(outcomes)] + outcomes
         after[-1] = max(int(before[-1]), last_ack_ns)
@@ -167,7 +173,7 @@ def create_tail(path: Path, rows: int, heap_bytes: int, first_process: int) -> T
     header.
 
     Args:
-        rows: The number of rows in each half.
+        rows: The number of rows in each half of the double buffer.
         heap_bytes: The size of each half's heap. It must be a multiple of 8.
     """
     size = _PAGE + 2 * (_HALF_HEADER_BYTES + rows * ROW_BYTES + heap_bytes)

@@ -27,7 +27,10 @@ _CHUNK_CHARACTERS: Final = 1 << 17
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 _WRITES: Final = frozenset({"append", "w", "write", ":append", ":w", ":write"})
 _NO_PLAIN_INTEGERS: Final = ("true", "false", str(NONE))
-"""JSON tokens that an integer column would confuse with other values. If one occurs, all values get codes."""
+"""JSON tokens that an integer column would confuse with other values.
+
+If such a token occurs, all values are stored as codes instead of as integers.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,7 +259,10 @@ class _Flat:
         return codes.setdefault(freeze(value), len(codes))
 
     def code_values(self) -> dict[Hashable, int]:
-        """Return the table of value codes. The first call switches to codes, and converts the earlier values."""
+        """Return the table of value codes.
+
+        Values are stored as plain integers until the first call, which replaces all values so far with codes.
+        """
         if self.value_codes is None:
             codes: dict[Hashable, int] = {}
             self.value_codes = codes

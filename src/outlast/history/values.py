@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 SET_KEY: Final = "'#{}"
-"""The only key of a map that represents a set, where a list would be mistaken for a vector.
+"""The key that marks a JSON map as a set: ``{SET_KEY: [members]}``. A plain list would be mistaken for a vector.
 
 No EDN symbol has this spelling.
 """
@@ -31,7 +31,7 @@ class Atom:
 
 
 class Entries(frozenset[tuple[Any, Hashable]]):
-    """A frozen map: its (key, value) pairs."""
+    """An immutable, hashable map, stored as a frozenset of (key, value) pairs."""
 
     __slots__ = ()
 
@@ -48,7 +48,7 @@ def freeze(value: Any) -> Hashable:
     if isinstance(value, bool):
         return Atom("true" if value else "false")
     if isinstance(value, float):
-        return Atom(str(value + 0.0))  # -0.0 is 0.0
+        return Atom(str(value + 0.0))  # adding 0.0 normalises -0.0 to 0.0
     if isinstance(value, list | tuple):
         return tuple(freeze(item) for item in value)
     if isinstance(value, dict):

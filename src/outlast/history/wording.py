@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 
 def plural(count: float, noun: str, nouns: str = "") -> str:
-    """Return ``1 write`` or ``2,410 writes``. Pass nouns for an irregular plural, or where a verb must agree."""
+    """Return ``1 write`` or ``2,410 writes``. Pass ``nouns`` for an irregular plural, or if a verb must agree."""
     return f"{count:,} {noun if count == 1 else nouns or noun + 's'}"
 
 
@@ -18,14 +18,18 @@ def rounded_seconds(seconds: float) -> str:
 
 
 def seconds_beside(seconds: float, limit: float | None) -> str:
-    """Return a rounded time, with more digits if rounding would put it on the wrong side of its maximum."""
+    """Format a duration, with more digits if rounding would put it on the wrong side of the maximum ``limit``."""
     if limit is not None and seconds >= 0.095 and (round(seconds, 1) > limit) != (seconds > limit):
         return f"{seconds:,.3f} s"
     return rounded_seconds(seconds)
 
 
 def percent_beside(share: float, limit: float) -> str:
-    """Return ``99.2%``, with more digits if rounding would put it on the wrong side of its minimum or make it 100%."""
+    """Format a fraction as a percentage, such as ``99.2%``.
+
+    More digits are shown if rounding would put the value on the wrong side of the minimum ``limit``, or would
+    make it 100%.
+    """
     for digits in range(1, 6):
         rounded = round(share, digits + 2)
         if (rounded < limit) == (share < limit) and (rounded < 1) == (share < 1):

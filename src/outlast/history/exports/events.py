@@ -71,7 +71,7 @@ def _events(history: History) -> Iterator[_Event]:
         if int(ops.process[index]) >= 0:
             event["process"] = _number_or_text(ops.process_name(index))
         key = int(ops.key[index])
-        if keyed:  # Jepsen's independent tuple
+        if keyed:  # write the value as Jepsen's independent tuple, [key value]
             value = [name_key(key), value]
         elif key != NONE:
             event["key"] = name_key(key)
@@ -153,7 +153,11 @@ def _edn_field(name: str, item: Any) -> str:
 
 
 def _edn(value: Any) -> str:
-    """Format a value as EDN. A text becomes a keyword, a symbol or a string, according to how it was read."""
+    """Format a value as EDN.
+
+    A Python string becomes a keyword if it starts with ":", a symbol if it starts with "'", and otherwise a
+    string.
+    """
     if value is None:
         return "nil"
     if isinstance(value, bool):

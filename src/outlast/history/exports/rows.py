@@ -11,7 +11,7 @@ import numpy as np
 from outlast.history.op import NEVER, NONE, Ops, Outcome
 
 QUESTIONS: Final = frozenset({"read", "get", "dequeue", "drain", "generate", "acquire", "release"})
-"""Functions that are invoked without a value, and whose completion carries the result."""
+"""The functions that are invoked without a value, and whose completion carries the result."""
 READS: Final = frozenset({"r", ":r", "read", ":read"})
 WRITES: Final = frozenset({"w", ":w", "write", ":write"})
 

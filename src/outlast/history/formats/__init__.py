@@ -1,4 +1,4 @@
-"""Reads histories in any registered format, and declares the formats that belong to no single system."""
+"""Reads histories in any registered format, and declares the formats that are not specific to one database system."""
 
 from __future__ import annotations
 
@@ -68,8 +68,8 @@ def read_history(
 
     Args:
         format: One of ``FORMATS``, or None to detect the format.
-        model: The model against which the history will be checked. It matters for a format that holds more
-            information than some models accept.
+        model: The model against which the history will be checked. It matters only for a format whose reader can
+            adapt the history to the model.
         deadline: A monotonic time in ns.
         max_bytes: The limit on the uncompressed size of a history from another tool, or None for no limit.
 

@@ -19,7 +19,7 @@ class Bytes:
         return HistoryError(f"{message}, at byte {self.at}", file=self.file)
 
     def take(self, size: int, what: str) -> bytes:
-        """Read exactly ``size`` bytes. Raises HistoryError, which names ``what``, if the file ends first."""
+        """Read exactly ``size`` bytes. If the file ends first, raise HistoryError with ``what`` as the item's name."""
         taken = self.stream.read(size)
         if len(taken) < size:
             raise self.error(f"unexpected end of file in {what}")

@@ -26,7 +26,7 @@ _FLAG: Final = struct.Struct("<B")
 _EVENT: Final = struct.Struct("<BQQB")
 _PARAMS: Final = 5
 _LENGTH_MAX: Final = 1 << 24
-"""The maximum number of events in a transaction, or bytes in a string. A larger length means a corrupt file."""
+"""The maximum number of events in a transaction, or of bytes in a string. A larger length means a corrupt file."""
 
 _Event = tuple[int, Any, Any, int]
 """An event: whether it is a write, its variable, its value, and whether it succeeded."""

@@ -16,15 +16,15 @@ class FormatDefinition:
     """A format that ``outlast check --format`` accepts. Its reader raises HistoryError for invalid input.
 
     Attributes:
-        name: Its name in the plugin's ``formats``.
+        name: The format's name in the plugin's ``formats``.
         read_text: The reader of a text format. It takes a stream and the name of the file.
         read_path: The reader of any other format. It takes a file or directory, and the model against which
             the history will be checked.
         model: The model that the format is designed for, if there is one.
-        begins: Returns whether the beginning of a text is in this format. The built-in formats are tried
-            first.
+        begins: A function that returns whether the beginning of a text is in this format. The built-in formats
+            are tried first.
         marker: A glob pattern that matches a file in every directory of this format.
-        rank: Its position in listings, lowest first.
+        rank: The format's position in listings, lowest first.
     """
 
     name: str

@@ -61,7 +61,8 @@ _DISCARD: Final = object()
 class Keyword(str):
     """An EDN keyword, stored with its colon, or a symbol, stored with a leading quote.
 
-    It never equals a parsed string, because a string that starts with one of these marks keeps its quotes.
+    A ``Keyword`` never equals a parsed string, because the parser keeps the double quotes around any string that
+    starts with a colon or a quote.
     """
 
     __slots__ = ()
@@ -82,7 +83,7 @@ class Members(list[Any]):
 
 
 def member_order(value: Any) -> str:
-    """Return a sort key for a member of a set that does not depend on the order in which it was written."""
+    """Return a sort key for a set member. The key does not depend on the order of items in nested sets and maps."""
     if isinstance(value, frozenset | Members):
         return "#{" + " ".join(sorted(map(member_order, value))) + "}"
     if isinstance(value, dict):
@@ -93,7 +94,10 @@ def member_order(value: Any) -> str:
 
 
 _MARKS: Final = (":", "'", '"')
-"""The first characters of keywords, symbols and quoted strings. A string that starts with one keeps its quotes."""
+"""The first characters that identify a keyword, a symbol and a quoted string after parsing.
+
+If a string's content starts with one of these characters, the parser keeps its double quotes to avoid ambiguity.
+"""
 
 DEPTH_MAX: Final = 100
 """The maximum nesting depth, which protects the code that walks values recursively. Transactions need about five."""
@@ -196,7 +200,7 @@ def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX
     If the text is a single vector or list, its items are returned, as in Knossos.
 
     Raises:
-        HistoryError: A bracket is unclosed or mismatched, or a character is invalid. It names the line.
+        HistoryError: A bracket is unclosed or mismatched, or a character is invalid. The error names the line.
     """
     forms: list[Any] = []
     starts: list[int] = []

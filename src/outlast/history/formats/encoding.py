@@ -21,7 +21,7 @@ I64_MAX: Final = int(np.iinfo(np.int64).max)
 _STORING: Final = frozenset(
     {"add", "remove", "write", "cas", "put", "append", "enqueue", "push", "send", "txn"}
 )
-"""Functions that store their value, or values within it."""
+"""The functions that store their value, or parts of it, in the object under test."""
 
 
 def encode_value(value: Any) -> tuple[int, str | None]:
@@ -38,7 +38,7 @@ def encode_values(functions: Sequence[str], values: Sequence[Any]) -> list[tuple
     """Encode the value of each operation, like ``encode_value``. O(size).
 
     If the history stores sets as values, a set becomes ``{SET_KEY: [members]}``, so that it differs from a
-    vector. The exception is the result of reading a set or draining a queue. It lists the collection's
+    vector. The exception is the result of reading a set or draining a queue. Such a result lists the collection's
     contents, so it stays a list.
 
     Args:
@@ -77,7 +77,7 @@ class _Encoder:
     saw_set: bool = False
 
     def encode(self, value: Any) -> tuple[int, str | None]:
-        """Return (value, payload)."""
+        """Encode a value as the pair (integer value, JSON payload). See ``encode_value``."""
         if value is None:
             return NONE, None
         if type(value) is int and -I64_MAX < value < I64_MAX:

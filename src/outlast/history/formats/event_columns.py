@@ -1,7 +1,7 @@
 """Columnar storage for events. Each event is stored as a shape and the integers that fill the shape's slots.
 
-See ``skeletons.py`` and ``shapes.py`` for these terms. An event that fits no shared shape gets a shape of its
-own.
+A *shape* is a parsed event with placeholders in place of its integers, and each placeholder is a *slot*. See
+``skeletons.py`` and ``shapes.py``. An event that fits no shared shape gets a shape of its own.
 """
 
 from __future__ import annotations
@@ -25,15 +25,20 @@ _BLOCK: Final = 1 << 15
 
 
 class GeneralReaderNeededError(Exception):
-    """The fast path cannot represent this history. That is rare; an example is a history without invocations."""
+    """Raised if the fast path cannot represent a history, so that the caller falls back to the general reader.
+
+    This is rare. An example is a history without invocations.
+    """
 
 
 class EventColumns:
-    """All events of a file. Add all events before reading any.
+    """The events of one file, stored as shared templates (*shapes*) and the integers that fill their slots.
+
+    Add all events before reading any.
 
     Attributes:
         shapes: The shapes, indexed by their numbers.
-        runs: Maps the text of each run to its number.
+        runs: The number of each distinct *run*, by its text. A run is a bracketed list of three or more integers.
         problem: The error for the first invalid event. Events after it are not stored.
     """
 
@@ -57,23 +62,23 @@ class EventColumns:
         return len(self._slots)
 
     def add_shape(self, event: Event) -> int:
-        """Add a shape, and return its number."""
+        """Add a shape, which is an event with placeholders for its integers, and return the shape's number."""
         self.shapes.append(event)
         return len(self.shapes) - 1
 
     def add_slots(self, slots: I64) -> None:
-        """Add the integers of the next slots."""
+        """Append the integers that fill the placeholders (slots) of the next events."""
         self._slots.frombytes(slots.tobytes())
 
     def add(self, shape: I64, first_slot: I64, line: I64) -> None:
-        """Add events whose shapes are already known."""
+        """Append events, each given as its shape (template) number, the index of its first integer, and its line."""
         if self.problem is None:
             self._shape.frombytes(shape.astype(np.int32).tobytes())
             self._first_slot.frombytes(first_slot.tobytes())
             self._line.frombytes(line.tobytes())
 
     def add_form(self, form: Any, line: int) -> None:
-        """Add an event from a form that the general reader has parsed."""
+        """Add an event that the general reader has parsed. If the event is invalid, record the error in ``problem``."""
         if self.problem is not None:
             return
         try:
@@ -86,7 +91,7 @@ class EventColumns:
 
     @property
     def shape(self) -> I32:
-        """The shape number of each event."""
+        """The number of each event's shape, which is the template that the event shares with similar events."""
         return np.frombuffer(self._shape, dtype=np.int32)
 
     def line(self, event: int) -> int:
@@ -97,7 +102,8 @@ class EventColumns:
         """Return an integer field of the given events.
 
         Args:
-            by_shape: The field's value in each shape, which is either a constant or a placeholder.
+            by_shape: The field's value in each shape (event template). The value is either a constant or a
+                placeholder.
         """
         constants = np.array(by_shape, dtype=np.int64)
         slots = np.array([slot_of(value) for value in by_shape], dtype=np.int64)
@@ -114,7 +120,8 @@ class EventColumns:
         """Return a text field of the given events.
 
         Args:
-            by_shape: The field's value in each shape, which is a text that may contain placeholders, or None.
+            by_shape: The field's value in each shape (event template). The value is a text that may contain
+                placeholders, or None.
         """
         shape = self.shape[events]
         texts = np.array(by_shape, dtype=object)[shape]
@@ -148,7 +155,7 @@ class EventColumns:
 
     @cached_property
     def _run_texts(self) -> Objects:
-        """The runs as compact JSON, without their brackets."""
+        """The text of each stored integer list (run) as compact JSON, without its brackets."""
         return np.array([run.replace(b", ", b",").replace(b" ", b",").decode() for run in self.runs], object)
 
 

@@ -25,14 +25,20 @@ from outlast.history.values import written
 __all__ = ["NAMELESS", "TIME_NS_MAX", "EventPairer", "absurd_time", "encode_value"]
 
 TIME_NS_MAX: Final = 1 << 62
-"""About 146 years. This exceeds any real clock, and sums and differences of two times still fit an int64 column."""
+"""The largest event time that is accepted, in nanoseconds (about 146 years).
+
+This exceeds any real clock, and is half of the int64 range, which leaves room for arithmetic on times.
+"""
 PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
 
 NAMELESS: Final = None
-"""The process of events that do not name one. Its operations get process -1 and have no process order."""
+"""The placeholder process for events that name no process. Its operations get process -1 and no process order."""
 
 _QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "acquire", "release", "generate"})
-"""Functions that are invoked without a value, so that a pair in their invocation can only be ``[key nil]``."""
+"""The functions that are invoked without an argument.
+
+If the invocation of such a function has a pair as its value, the pair can only be ``[key nil]``.
+"""
 
 
 def absurd_time(time: float, file: str | None, line: int | None = None) -> HistoryError:
@@ -83,7 +89,7 @@ def time_backwards(
 
 
 def may_be_independent(f: str, key: Any, value: Any) -> bool:
-    """Return whether an invocation is consistent with a history of Jepsen's independent tuples."""
+    """Return whether an invocation fits a history whose values are all Jepsen's independent tuples, ``[key value]``."""
     return key is None and (f not in _QUESTIONS or is_tuple(f, value))
 
 
@@ -114,7 +120,7 @@ class EventPairer:
     _errors: dict[str, int] = field(default_factory=dict)
     _rows: list[list[Any]] = field(default_factory=list)
     _independent: bool = True
-    """Whether all values may still be independent tuples."""
+    """Whether the invocations so far fit a history of Jepsen's independent tuples, ``[key value]``."""
     _dropped: Counter[str] = field(default_factory=Counter)
     _dropped_functions: set[str] = field(default_factory=set)
     _events: int = 0
@@ -215,7 +221,7 @@ class EventPairer:
         return self._now
 
     def ops(self) -> Ops:
-        """Return all operations, ordered by invocation. Those that are still open never complete. O(n).
+        """Return all operations, ordered by invocation. Open operations never complete. O(n).
 
         If every value is one of Jepsen's independent tuples, ``[key value]``, each is split into its key and
         its value.
@@ -257,7 +263,10 @@ class EventPairer:
 
 
 def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int, str] | None]:
-    """Assign a number to each process. Return the numbers, and the names of those that are not small integers."""
+    """Assign a number to each process.
+
+    Return the numbers by process, and the display names of the processes that are not small integers.
+    """
     small = {p for p in processes if type(p) is int and 0 <= p <= PROCESS_MAX}
     codes: dict[Any, int] = {process: process for process in small}
     free = (number for number in count() if number not in small)
@@ -274,7 +283,7 @@ def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int,
 
 
 def key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
-    """Return the key column, and the keys' names unless all keys are integers, which need no codes."""
+    """Return the key column and the keys' names. The names are None if all keys are integers, which need no codes."""
     distinct = dict.fromkeys(key for key in keys if key is not None)
     if all(type(key) is int and -I64_MAX < key < I64_MAX for key in distinct):
         return np.array([NONE if key is None else key for key in keys], dtype=np.int64), None

@@ -1,10 +1,11 @@
 """The fast path for Jepsen's events in EDN and JSON. It converts the text to event columns, one chunk at a time.
 
-Each record is reduced to a skeleton (see ``skeletons.py``), and each distinct skeleton is parsed only once
-(see ``shapes.py``). A record whose skeleton has a shape therefore costs one dictionary lookup. Any other
-record goes to the general reader, joined with the following records if that is needed for it to parse. The
-general reader also reads the end of the file, which is where syntax errors are raised. The total cost is
-linear in the length of the text, plus the cost of pairing the events.
+Each record is reduced to a *skeleton*, which is its text without the integers (see ``skeletons.py``). Each
+distinct skeleton is parsed only once, into an event template called a *shape* (see ``shapes.py``). A record whose
+skeleton has a shape therefore costs one dictionary lookup. Any other record goes to the general reader, joined
+with the following records if that is needed for it to parse. The general reader also reads the end of the file,
+which is where syntax errors are raised. The total cost is linear in the length of the text, plus the cost of
+pairing the events.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from outlast.history.formats.skeletons import count_slots, skeletons
 from outlast.history.op import I64, Ops
 
 CHUNK_CHARACTERS: Final = 1 << 18
-"""A chunk is small enough for numpy's work on it to stay in the CPU cache."""
+"""The number of characters to read at a time. It is small enough for numpy's work to stay in the CPU cache."""
 _SKELETONS_MAX: Final = 50_000
 _SKELETON_BYTES_MAX: Final = 4096
 _NO_SHAPE: Final = -1
@@ -34,7 +35,7 @@ _NO_SHAPE: Final = -1
 
 @dataclass(frozen=True, slots=True)
 class Syntax:
-    """A notation for histories, described by the entry points of its general reader.
+    """A notation for histories (EDN or JSON), with the functions of its full parser that the fast path calls.
 
     Attributes:
         is_json: True for JSON, and False for EDN.
@@ -45,7 +46,7 @@ class Syntax:
         ending: Parses the rest of the file. It takes the opening, the remaining text, the line on which that
             text begins, and the file name. It yields each form with its line, and raises the same errors as
             the general reader.
-        general: The general reader.
+        general: The general reader, which parses an entire file without the fast path.
     """
 
     is_json: bool
@@ -81,7 +82,8 @@ def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
     columns = EventColumns(file)
     reader = _RecordReader(syntax, columns, bool(opening), 1 + opening.count("\n"))
     rest = reader.take(_encoded(head[len(opening) :]))
-    while more := stream.read(max(CHUNK_CHARACTERS, len(rest))):  # a long record doubles the chunk
+    # Read at least as much as is left over, so that the buffer doubles until a long record fits.
+    while more := stream.read(max(CHUNK_CHARACTERS, len(rest))):
         check_deadline()
         rest = reader.take(rest + _encoded(more))
     if not len(columns):
@@ -91,7 +93,8 @@ def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
             columns.add_form(form, line)
     except HistoryError as error:
         if syntax.is_json and not isinstance(error, ReadingTimeoutError):
-            # the general JSON reader streams, so an error in an earlier event takes precedence
+            # The general JSON reader streams, so it would report an error in an earlier event first. Pair the
+            # events so far to raise any such error.
             paired(columns)
         raise
     return paired(columns)
@@ -108,8 +111,8 @@ def _decoded(text: bytes) -> str:
 class _RecordReader(dict[bytes, int]):
     """Reads records into columns.
 
-    As a dict, it maps each skeleton to its row in ``table``. A row is computed the first time that its
-    skeleton occurs.
+    As a dict, the reader is a cache that maps each skeleton (a record's text without its integers) to its row in
+    ``table``. A row is computed the first time that its skeleton occurs.
 
     Attributes:
         table: Five integers per skeleton: its size in bytes, its number of slots, its number of line breaks,
@@ -158,7 +161,7 @@ class _RecordReader(dict[bytes, int]):
         return text[offset[done] :]
 
     def _take_odd(self, text: bytes, offset: I64, first: int, line: int) -> int:
-        """Parse a record that has no shape, joining it with the following records until the text parses.
+        """Parse a record with the general reader, joining it with the following records until the text parses.
 
         Return the index of the next unread record, or ``first`` if nothing parsed.
         """
@@ -167,7 +170,7 @@ class _RecordReader(dict[bytes, int]):
             end = min(last, end + 1 + (end - first) // 8)
             piece = text[offset[first] : offset[end]]
             if end < min(last, first + 8) and piece.count(b"{") > piece.count(b"}"):
-                continue  # probably cut between two nested maps
+                continue  # unbalanced braces: the piece probably ends inside a record
             if (forms := self._forms(piece)) is not None:
                 for form, lead in forms:
                     self.columns.add_form(form, line + lead)

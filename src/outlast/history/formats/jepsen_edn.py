@@ -19,7 +19,7 @@ from outlast.history.op import Ops
 
 
 def read_jepsen_edn(text: str, file: str | None = None) -> Ops:
-    """Return the client operations of a Jepsen history. This is the general reader. O(length).
+    """Return the client operations of a Jepsen history, using the general reader instead of the fast path. O(length).
 
     Args:
         text: The entire file.
@@ -34,7 +34,8 @@ def read_jepsen_edn(text: str, file: str | None = None) -> Ops:
 def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
     """Parse complete records, or raise HistoryError.
 
-    A sentinel form is appended to detect an unfinished comment or ``#_``, either of which would swallow it.
+    A sentinel form is appended to detect an unfinished comment or ``#_``, either of which would swallow the
+    sentinel.
     """
     forms = read_forms(text + " nil", depth_max=DEPTH_MAX - wrapped)
     if not forms or forms.pop()[1] <= len(text):
@@ -43,7 +44,7 @@ def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Parse the rest of a file, with the earlier events replaced by one empty map and blank lines."""
+    """Parse the rest of a file. One empty map and blank lines stand in for the earlier events, to keep line numbers."""
     text = opening + "{}" + "\n" * (line - 1 - opening.count("\n")) + rest
     forms = read_forms(text, file)
     if not forms or forms[0] != ({}, len(opening)):  # something follows the closing bracket

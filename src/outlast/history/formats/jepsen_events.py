@@ -27,9 +27,12 @@ from outlast.history.formats.limits import ReadingTimeoutError
 from outlast.history.op import Ops, Outcome
 
 REBALANCED: Final = "rebalanced"
-"""The error text of a Kafka test's operation that has a ``:rebalance-log``. Its polls need not be in order."""
+"""The error text that marks an operation with a ``:rebalance-log`` in Jepsen's Kafka test.
+
+The polls of such an operation need not be in order.
+"""
 STRAY_INFO: Final = "of type :info without an invocation"
-"""The reason that is reported when a client's remark is dropped."""
+"""The reason that is reported for dropping a client's ``:info`` event that completes no operation."""
 _OUTCOMES: Final = {":ok": Outcome.OK, ":fail": Outcome.FAIL, ":info": Outcome.INFO}
 
 
@@ -37,7 +40,7 @@ class Event(NamedTuple):
     """The relevant fields of an event.
 
     Attributes:
-        outcome: None for an invocation.
+        outcome: How the operation ended, or None for an invocation.
         dropped: Why the event does not belong to a client, or None if it does.
     """
 

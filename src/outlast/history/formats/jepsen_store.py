@@ -31,9 +31,10 @@ def store_history(folder: Path, format_: str | None = None) -> Path | None:
 
     Args:
         folder: The directory of one run.
-        format_: Selects between history.edn and history.txt.
+        format_: The preferred format, if both history.edn and history.txt exist.
 
-    Raises HistoryError for a run without a readable history, and for a directory of several runs.
+    Raises:
+        HistoryError: The run has no readable history, or the directory holds several runs.
     """
     present = [name for name in _HISTORIES if (folder / name).is_file()]
     if present:

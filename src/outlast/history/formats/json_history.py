@@ -25,7 +25,7 @@ _NO_CLIENTS: Final = ("nemesis", ":nemesis")
 
 
 def read_json(stream: TextIO, file: str | None = None) -> Ops:
-    """Return the client operations of a JSON history. This is the general reader.
+    """Return the client operations of a JSON history, using the general reader instead of the fast path.
 
     Raises:
         HistoryError: The history is invalid. The error names the line.
@@ -39,7 +39,7 @@ def _events(stream: TextIO, file: str | None, first_line: int = 1) -> Iterator[t
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Parse the rest of a file, with the earlier events replaced by one empty object."""
+    """Parse the rest of a file. One empty object stands in for the earlier events, and is left out of the result."""
     return islice(_events(io.StringIO(opening.strip() + "{}" + rest), file, line), 1, None)
 
 

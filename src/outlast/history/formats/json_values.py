@@ -10,7 +10,10 @@ from outlast.errors import HistoryError
 
 _CHUNK: Final = 1 << 20
 _NEAR: Final = 16
-"""A parse error this close to the end of the buffer may only mean that a literal, number or escape is cut off."""
+"""The distance from the end of the buffer, in characters, within which a parse error is retried with more text.
+
+Such an error may only mean that a literal, a number or an escape is cut off.
+"""
 
 
 def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tuple[Any, int]]:

@@ -15,7 +15,7 @@ from outlast.clock import now_ns
 from outlast.errors import HistoryError
 
 DEFAULT_MAX_BYTES: Final = 1 << 30
-"""About six million register operations as Jepsen writes them."""
+"""The default limit on a history's uncompressed size. It fits about six million register operations from Jepsen."""
 
 
 class ReadingTimeoutError(HistoryError):

@@ -1,7 +1,7 @@
 """Pairs event columns into operations. This is the vectorised equivalent of ``EventPairer``.
 
-A stable sort by process finds the previous event of each event's process. A completion belongs to that
-previous event if it is an invocation. The cost is O(n log n) for n events.
+A stable sort by process finds the previous event of each event's process. A completion is paired with that
+previous event if the previous event is an invocation. The cost is O(n log n) for n events.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from outlast.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
 
 _INVOKE: Final = -1
 _NO_CLIENT: Final = -2
-"""The event kinds other than completions. A completion's kind is its ``Outcome``."""
+"""The event kinds for an invocation (``_INVOKE``) and a non-client event. A completion's kind is its ``Outcome``."""
 
 
 def paired(columns: EventColumns) -> Ops:
@@ -37,7 +37,7 @@ def paired(columns: EventColumns) -> Ops:
     invoke_ns, complete_ns = pairs.of_ops(pairs.clock())
     invoke_pos, complete_pos = pairs.of_ops(np.cumsum(pairs.kept) - 1)
     dropped = pairs.dropped()
-    del pairs  # free its per-event columns, which are large
+    del pairs  # free the per-event columns, which are large
     check_deadline()
     error, error_names = _errors(columns, completed)
     valued = np.where(outcome == int(Outcome.OK), completed, invoked)
@@ -179,7 +179,10 @@ class _EventPairs:
         return clock
 
     def of_ops(self, by_event: I64) -> tuple[I64, I64]:
-        """Return a per-event column's values at each operation's invocation and at its completion, or NEVER."""
+        """Look up a per-event column at each operation's invocation and completion.
+
+        A missing completion gives NEVER.
+        """
         at_completion = by_event[self.completed]
         at_completion[self.completed < 0] = NEVER
         return by_event[self.invoked], at_completion
@@ -213,7 +216,7 @@ def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
 
 
 def _used(columns: EventColumns, events: I64) -> list[int]:
-    """Return the distinct shapes of the given events."""
+    """Return the distinct shape numbers (event templates) of the given events."""
     shapes: list[int] = np.flatnonzero(np.bincount(columns.shape[events])).tolist()
     return shapes
 
@@ -245,7 +248,7 @@ def _values(
 
 
 def _keys(columns: EventColumns, events: I64, keys: dict[int, Any]) -> tuple[I64, tuple[str, ...] | None]:
-    """Return the column of keys and their names, given the key of each shape that occurs."""
+    """Return the column of keys and their names, given the key of each event template (shape)."""
     numbers = [NONE] * len(columns.shapes)
     others = {}
     for shape, key in keys.items():

@@ -19,7 +19,11 @@ SLOTS_MAX: Final = 1000
 _PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))
 """The prefix of every placeholder. It is random, so that no file contains it in any notation."""
 _BASE: Final = int(_PREFIX) * 10 * SLOTS_MAX
-"""A placeholder is this number plus its slot's index, plus ``SLOTS_MAX`` if the slot is a run."""
+"""The base of the placeholder integers.
+
+A placeholder is this number plus its slot's index, plus ``SLOTS_MAX`` if the slot holds a list of integers (a
+run).
+"""
 _FLOAT: Final = f"0.{_PREFIX}"
 """The placeholder for every float. The prefix is odd, so it has no trailing zero that ``repr`` would drop."""
 _SLOT: Final = re.compile(b"[" + NUMBER + RUN + FLOAT + b"]")
@@ -27,7 +31,10 @@ _PLACEHOLDER: Final = re.compile(_PREFIX + r"([01])(\d{3})")
 
 
 def with_placeholders(skeleton: bytes) -> bytes:
-    """Fill a skeleton's slots with placeholders, so that it can be parsed. It may have at most ``SLOTS_MAX`` slots."""
+    """Fill a skeleton, a record's text without its integers, with placeholder integers so that it can be parsed.
+
+    The skeleton may have at most ``SLOTS_MAX`` slots for integers.
+    """
     numbers = iter(range(_BASE, _BASE + SLOTS_MAX))
 
     def placeholder(slot: re.Match[bytes]) -> bytes:
@@ -38,18 +45,25 @@ def with_placeholders(skeleton: bytes) -> bytes:
 
 
 def slot_of(value: Any) -> int:
-    """Return the slot that a placeholder represents, or -1 if the value is not the placeholder of an integer."""
+    """Return the position (slot) of the extracted integer that a placeholder stands for, or -1 for any other value."""
     return value - _BASE if type(value) is int and _BASE <= value < _BASE + SLOTS_MAX else -1
 
 
 def template(text: str) -> tuple[str, list[tuple[int, bool]]]:
-    """Replace a text's placeholders with ``%s``. Return the result, and (slot, is a run) for each placeholder."""
+    """Turn a text with placeholders into a ``%s`` format string.
+
+    Return the format string and, for each placeholder, its slot number and whether it stands for a list of
+    integers.
+    """
     slots = [(int(slot), is_run == "1") for is_run, slot in _PLACEHOLDER.findall(text)]
     return _PLACEHOLDER.sub("%s", text.replace("%", "%%")) if slots else text, slots
 
 
 def shape_of(form: Any) -> Event | None:
-    """Return the shape of a form with placeholders, or None if each such record must be parsed individually."""
+    """Return the event template (shape) for a record that was parsed with placeholders in place of its integers.
+
+    The result is None if records of this kind cannot share a template and must be parsed individually.
+    """
     try:
         event = read_event(form, None)
     except HistoryError:
@@ -60,9 +74,11 @@ def shape_of(form: Any) -> Event | None:
         all(type(each) is int or _PREFIX not in repr(each) for each in (event.process, event.f, event.key))
         and _only_fills(event.value, in_strings=False)
         and _only_fills(form.get(":error"), in_strings=True)
-        and f"{_PREFIX}1" not in (event.error or "")  # an error text needs a run's original spacing
+        # A list of integers in an error text needs its original spacing, which a template would lose.
+        and f"{_PREFIX}1" not in (event.error or "")
         and _FLOAT not in (event.error or "")
-        and type(form.get(":rebalance-log")) not in (int, float)  # the result depends on whether it is 0
+        # A numeric :rebalance-log changes the event according to whether it is 0, so it cannot be a placeholder.
+        and type(form.get(":rebalance-log")) not in (int, float)
     )
     return event if fits else None
 

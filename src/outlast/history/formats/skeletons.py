@@ -19,29 +19,35 @@ import numpy as np
 from outlast.history.op import I64, U8, Mask
 
 NUMBER: Final = b"\xff"
-"""Marks the slot of an integer. None of the three marker bytes can occur in UTF-8."""
+"""The marker byte that replaces an extracted integer. None of the three marker bytes can occur in UTF-8."""
 RUN: Final = b"\xfe"
-"""Marks the slot of a *run*: three or more integers that fill a pair of square brackets."""
+"""The marker byte that replaces a *run*: three or more integers that fill a pair of square brackets."""
 FLOAT: Final = b"\xfd"
-"""Marks the slot of a float with three or more decimals, such as a time in seconds. Its value is not kept."""
+"""The marker byte that replaces a float with three or more decimals, such as a time in seconds.
+
+The value is discarded.
+"""
 
 _PAD: Final = b"_" * 24
 """Padding for both ends of a text, so that reading before and after a number needs no bounds check."""
 _DIGITS_MAX: Final = 19
-"""The maximum number of digits in a slot.
+"""The maximum number of digits of an integer that is extracted into a slot.
 
 A number of this length is extracted only if it is below 4·10¹⁸. That covers nanoseconds since 1970, and fits
 every column.
 """
 _LINE_END: Final = re.compile(rb"\}(?=[ \t,]*(?:;|\n[\s,]*[{#;]))")
 _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
-"""Matches the probable end of a record. After a wrong split, the piece fails to parse and is joined with the next."""
+"""The pattern for the probable end of a record.
+
+If it splits the text in the wrong place, the piece fails to parse and is joined with the next piece.
+"""
 _LINE_BYTES_MAX: Final = 2048
-"""If the lines' skeletons are longer than this on average, each line is assumed to hold many records."""
+"""The average line length, in bytes without the integers, above which each line is assumed to hold many records."""
 _LAST_DIGITS: Final = np.array(
     [0x0F0F0F0F0F0F0F0F >> 8 * (8 - n) << 8 * (8 - n) for n in range(9)], np.uint64
 )
-"""Entry n masks the numeric values of the last n ASCII digits in a little-endian word."""
+"""Bit masks for parsing digits: entry n keeps the numeric values of the last n ASCII digits of a little-endian word."""
 _FOLDS: Final = ((8, 10, 0x00FF00FF00FF00FF), (16, 100, 0x0000FFFF0000FFFF), (32, 10_000, 0xFFFFFFFF))
 
 
@@ -57,12 +63,13 @@ _AFTER: Final = _table(b" \t\n,])}")
 
 @dataclass(frozen=True, slots=True)
 class Skeletons:
-    """The result of scanning a text.
+    """A text split into its integers and the rest: each record's *skeleton*, with a *slot* where an integer was.
 
     Attributes:
         records: The skeleton of each record, without its closing brace. The text after the last record is
             left out.
-        slots: The integer in each slot, in order. For a run, this is its number in the table of runs.
+        slots: The integer in each slot, in order. For a *run*, which is a bracketed list of integers, this is the
+            run's number in the table of runs.
         removed: How many bytes shorter the skeletons are than the text, up to each slot. It has one more
             entry than ``slots``.
     """
@@ -73,10 +80,10 @@ class Skeletons:
 
 
 def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeletons:
-    """Split a UTF-8 text into skeletons and the values of their slots. O(length).
+    """Split a UTF-8 text into its integers and the remaining text of each record. O(length).
 
     Args:
-        runs: Maps the text of each run to its number. New runs are added to it.
+        runs: The number of each *run* (a bracketed list of integers), by its text. New runs are added to it.
     """
     padded = _PAD + text + _PAD
     data = np.frombuffer(padded, dtype=np.uint8)
@@ -93,7 +100,7 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     floats = floats[(first[floats + 1] == end[floats] + 1) & ends[floats + 1] & (digits[floats + 1] >= 3)]
     float_start = start[floats]
     if not plain.all():
-        in_word = ~plain  # these digits stay in the skeleton
+        in_word = ~plain  # digits that are not a standalone integer stay in the skeleton
         in_word[floats] = in_word[floats + 1] = keep[end[floats]] = False
         keep[_spans(first[in_word], end[in_word])] = True
         plain[floats], end[floats] = True, end[floats + 1]
@@ -124,7 +131,7 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
 
 
 def count_slots(skeleton: bytes) -> int:
-    """Return how many slots a skeleton has."""
+    """Return the number of slots in a skeleton, which are the places where numbers were extracted from a record."""
     return skeleton.count(NUMBER) + skeleton.count(RUN) + skeleton.count(FLOAT)
 
 
@@ -135,7 +142,10 @@ def _spans(low: I64, high: I64) -> I64:
 
 
 def _runs(data: U8, start: I64, end: I64, is_integer: Mask, *, is_json: bool) -> tuple[I64, I64]:
-    """Return the first and the last integer of each run, as indices into ``start`` and ``end``."""
+    """Return the first and the last integer of each run, as indices into ``start`` and ``end``.
+
+    A run is three or more integers that fill a pair of square brackets.
+    """
     gap, after = start[1:] - end[:-1], data[end[:-1]]
     linked = (after == ord(",")) & ((gap == 1) | ((gap == 2) & (data[end[:-1] + 1] == ord(" "))))
     if not is_json:
