@@ -15,7 +15,7 @@ class ForeignDrill(Protocol):
     """A test file in another program's format that has been parsed and validated."""
 
     async def run(self, request: RunRequest) -> CodeCheckReport:
-        """Run it on a lab of its own, and remove the lab."""
+        """Run the test on a new lab, and then remove the lab."""
         ...
 
 

@@ -13,7 +13,10 @@ from outlast.run.request import RunRequest
 
 
 def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
-    """Return the running lab's cluster, or the one that the user and the drill ask for. Raises ConfigError."""
+    """Return the spec of the ``--lab`` cluster, or else of the cluster that the user and the drill request.
+
+    Raises ConfigError.
+    """
     if request.lab is not None:
         running = lookup.attach(request.lab, lookup.LOOK).spec
         require_loaded(drill.cluster.settings, running)

@@ -1,4 +1,4 @@
-"""All the advice in one assessment's report. No setting gets two different instructions."""
+"""Collects the advice in an assessment's report, so that no setting gets two conflicting instructions."""
 
 from __future__ import annotations
 
@@ -14,13 +14,21 @@ NO_KNOWN_SETTING: Final = "No known setting prevents this."
 
 
 class ReportAdvice:
-    """The instructions so far. Ask in order of precedence: the recommended change, then the findings by severity."""
+    """The instructions that a report has given so far, by setting.
+
+    The first instruction for a setting wins. Callers must therefore add the recommended change first, and then the
+    findings in order of severity.
+    """
 
     def __init__(self) -> None:
         self._given: dict[str, object] = {}
 
     def adopt(self, instructions: Settings) -> str:
-        """Note a value or a direction for each setting, and return "". If one has another already, return why not."""
+        """Record a value, or a direction of change, for each setting, and return "".
+
+        If any setting already has a different instruction, record nothing and return a sentence that explains the
+        conflict.
+        """
         disputed = [
             key
             for key, instruction in instructions.items()
@@ -34,7 +42,7 @@ class ReportAdvice:
         return ""
 
     def without_remedy(self, finding: Confirmed) -> str:
-        """Return what helps where no tested change does, or ""."""
+        """Return the advice for a finding that no tested change fixes, or "" if there is no advice."""
         spec, sighting = finding.case.experiment.spec, finding.worst.found[finding.kind]
         if advice := system(spec.system).advice(spec, finding.symptom):
             return advice
@@ -48,12 +56,15 @@ class ReportAdvice:
 
 
 def despite_review_errors(finding: AssessedFinding) -> AssessedFinding:
-    """Return a finding that does not look hopeless while the review has an error, which may be its cause."""
+    """Replace a finding's "no known setting" text with the advice to correct the review's errors.
+
+    Call this only if the review found an error, because that error may be the cause of the finding.
+    """
     if finding.no_remedy != NO_KNOWN_SETTING:
         return finding
     return replace(finding, no_remedy="Correct the errors that the review found, and assess again.")
 
 
 def _is_same_setting(key: str, other: str) -> bool:
-    """A cause's rule names a setting without its section."""
+    """Return whether two keys name the same setting. Root-cause rules omit the section prefix from their keys."""
     return f".{key}".endswith(f".{other}") or f".{other}".endswith(f".{key}")

@@ -1,7 +1,7 @@
-"""Judges a failure whose faults are healed on time by the recovery that follows.
+"""Judges the recovery time after healing, for failures whose faults are healed at fixed times.
 
-Its drill's limit includes the whole time from the first fault to the last healing. That is too generous if the
-outage begins later, as it does when the second of two faults takes the primary away.
+The drill's own outage limit includes the whole time from the first fault to the last healing. That limit is too
+generous if the outage begins later, for example when only the second of two faults takes the primary down.
 """
 
 from __future__ import annotations
@@ -11,7 +11,10 @@ from outlast.experiments.assess.timeline import Document
 
 
 def recovery_s(report: Document, experiment: Experiment) -> float | None:
-    """Return how much of the longest outage came after its faults were healed. None if the limit covers all of it."""
+    """Return the seconds of the longest outage that came after the faults were healed.
+
+    Return None if the outage must be judged as a whole, or if the report has no outage or no healed fault.
+    """
     gap = _longest_gap(report)
     if experiment._after_healing_s is None or gap is None:
         return None
@@ -35,7 +38,10 @@ def is_late(report: Document, experiment: Experiment) -> bool:
 
 
 def rejudged(check: Document, report: Document, experiment: Experiment) -> Document:
-    """Return a check, unless it is the outage check and has passed a recovery that was late."""
+    """Return an outage check as failed if it passed although the recovery after healing was too slow.
+
+    On an overloaded machine, the verdict becomes ``invalid`` instead. Any other check is returned unchanged.
+    """
     if check["name"] != "outage" or check["verdict"] != "pass" or not is_late(report, experiment):
         return check
     if overload := (report.get("lateness") or {}).get("too_busy"):

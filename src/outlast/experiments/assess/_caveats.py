@@ -33,7 +33,7 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
 
 
 def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield the findings that only an earlier form of the change had, and for which it was extended."""
+    """Yield a warning for each finding that appeared only with an earlier, incomplete version of the fix."""
     known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
     for earlier in rounds_of(cases)[:-1]:
         for finding in failing(list(earlier.cases.values())):

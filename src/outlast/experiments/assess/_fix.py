@@ -1,6 +1,7 @@
-"""Builds one change for all findings, and judges it on the whole list of failures.
+"""Builds one configuration change that addresses all findings, and tests it against every standard failure.
 
-A round is an assessment of the changed cluster. Its own findings extend the change, which starts the next round.
+A round is an assessment of the changed cluster. If a round has findings, the change is extended with their remedies
+and another round starts.
 """
 
 from __future__ import annotations
@@ -29,14 +30,20 @@ FAILED_STARTS_MAX: Final = 2
 
 @dataclass(slots=True, eq=False)
 class FixRound:
-    """The failures of the cluster with one change. cases: by name; empty until ``begin``. refused: what cannot run."""
+    """One round of testing the standard failures on a cluster with a proposed change.
+
+    Attributes:
+        remedy: The proposed change.
+        cases: The failures by drill name. This is empty until ``begin`` is called.
+        refused: A message for each failure that cannot run with the change.
+    """
 
     remedy: Remedy
     cases: dict[str, FailureCase] = field(default_factory=dict)
     refused: list[str] = field(default_factory=list)
 
     def begin(self, before: Sequence[FailureCase]) -> None:
-        """List the failures of the user's cluster, and those that only the changed one has."""
+        """Create a case for each failure in ``before``, and for each failure that only the changed cluster has."""
         if self.cases or self.refused:
             return
         settings, lead = self.remedy.settings, before[0]
@@ -75,7 +82,10 @@ class FixRound:
 
 
 def listed(cases: Sequence[FailureCase]) -> list[FailureCase]:
-    """Return the fixed list, which decides the verdict."""
+    """Return the cases of the standard failure list, leaving out those that the simulation proposed.
+
+    Only the standard failures decide the verdict.
+    """
     return [case for case in cases if case.suspicion is None]
 
 
@@ -86,7 +96,7 @@ def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
 
 
 def cannot_start(cases: Sequence[FailureCase]) -> bool:
-    """Return whether a cluster, or the program on it, has repeatedly failed to start, and never started."""
+    """Return whether the cluster or the user's program failed to start in every run, and in enough runs to give up."""
     runs = [run for case in cases for run in case.first.outcomes]
     return len(runs) >= FAILED_STARTS_MAX and all(
         run.is_cluster_error or run.is_program_error for run in runs
@@ -94,7 +104,10 @@ def cannot_start(cases: Sequence[FailureCase]) -> bool:
 
 
 def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
-    """Return the rounds that follow from the runs so far, and tell each case the change of the last one."""
+    """Return the fix rounds that the findings so far call for.
+
+    As a side effect, record the last round's change in each standard case.
+    """
     if not (before := listed(cases)):
         return []
     lead, rounds = before[0], list[FixRound]()
@@ -118,14 +131,17 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
 
 
 def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
-    """Return the trials of changes that a later finding has overtaken."""
+    """Return the trials of proposed changes that have been superseded because of a later finding."""
     current = rounds_of(cases)
     dropped = (fix_round for case in cases for fix_round in case._rounds.values() if fix_round not in current)
     return [case.first for fix_round in dropped for case in fix_round.cases.values()]
 
 
 def _came_first(finding: Confirmed) -> bool:
-    """A finding that only a repeat shows is judged by the change in hand, instead of starting another."""
+    """Return whether a finding appeared no later than the first conclusive run of its failure.
+
+    A finding that appears only in a repeat is tested against the current change, and does not start a new round.
+    """
     runs = finding.case.first.outcomes
     return finding.kind in next(run for run in runs if finding.kind in run.found or not run.gap).found
 
@@ -137,12 +153,16 @@ def _proposals(
     tried: Sequence[Settings],
     parts: Mapping[tuple[str, FindingKind], Remedy],
 ) -> Iterator[tuple[Confirmed, Remedy]]:
-    """Yield each finding's smallest remedy that is new and fits the others. A severer finding keeps its values."""
+    """Yield each finding with its smallest remedy that is untried and compatible with the remedies already chosen.
+
+    If two remedies set the same key, the value for the more severe finding wins.
+    """
     added: dict[str, object] = {}
     served: list[tuple[Confirmed, Remedy]] = []
     chosen = [(kind, part) for (_, kind), part in parts.items()]
     for finding in sorted(findings, key=lambda finding: (SEVERITY[finding.kind], -len(finding.candidates()))):
-        # A run that missed its cause is offered fewer remedies. What suits the others gets its turn first.
+        # A finding whose cause was not identified has fewer candidate remedies. If a remedy was already chosen for
+        # a finding of the same kind that has all of those candidates, reuse that remedy.
         shared = [part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)]
         for candidate in shared[:1] or finding.candidates():
             if candidate._erases_data and lead._corrections and not tried:
@@ -165,7 +185,10 @@ def _proposals(
 
 
 def _undoes(kind: FindingKind, remedy: Remedy, other_kind: FindingKind, other: Remedy) -> bool:
-    """A needless failover calls for longer timeouts, and the other findings for shorter ones."""
+    """Return whether two remedies pull the same setting in opposite directions.
+
+    A needless failover calls for longer timeouts, and the other kinds of finding call for shorter ones.
+    """
     is_opposite = (kind is FindingKind.NEEDLESS_FAILOVER) != (other_kind is FindingKind.NEEDLESS_FAILOVER)
     return is_opposite and any(
         other.settings.get(key, value) != value for key, value in remedy.settings.items()
@@ -173,7 +196,7 @@ def _undoes(kind: FindingKind, remedy: Remedy, other_kind: FindingKind, other: R
 
 
 def _with_precautions(change: Remedy, lead: FailureCase) -> Remedy:
-    """Add the system's precautions that the user's files can take."""
+    """Extend a change with each of the system's precautionary settings that can be applied to the user's cluster."""
     for precaution in lead._precautions:
         extended = _extended(change, precaution)
         if isinstance(lead.trial_with(extended.settings), Trial):
@@ -187,7 +210,10 @@ def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
 
 
 def _extended(change: Remedy, part: Remedy) -> Remedy:
-    """Return both. The first one's cost is dropped if none of its settings remains."""
+    """Merge two remedies.
+
+    The cost text of ``change`` is dropped if ``part`` replaces all its settings and has a cost.
+    """
     is_superseded = change.settings.keys() <= part.settings.keys()
     costs = [part.cost] if is_superseded and part.cost else [change.cost, part.cost]
     sentences = (

@@ -1,4 +1,7 @@
-"""Runs an assessment's drills on this machine. Many labs can wait at once, but only a few can start or recover."""
+"""Runs an assessment's drills in labs on this machine, and decides how many labs may run at once.
+
+A lab needs little CPU while it waits for a timeout, but much more while it starts or recovers.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ from outlast.systems.registry import system
 
 
 class LabPhase(StrEnum):
-    """What a run is doing."""
+    """The phase of a running drill, which determines how much CPU its lab needs."""
 
     STARTING = "starting"
     RESTARTING = "restarting"
@@ -42,25 +45,26 @@ CORES: Final = {
     LabPhase.RECOVERING: 0.35,
     LabPhase.WATCHING: 0.16,
 }
-"""What is reserved for a lab in each phase, enough for a slow machine."""
+"""The number of CPU cores to reserve for a lab in each phase. The values are sized for a slow machine."""
 START_CORES: Final = 0.55
-"""A lab also starts without a reservation if this much has been idle for WINDOW_S."""
+"""The number of measured idle cores that lets one more lab start, even if all cores are reserved."""
 WINDOW_S: Final = 3.0
 SATURATED_CORES: Final = 0.2
 RESTART_S: Final = 4.0
-"""The downtime of a crash or a switchover depends on CPU time. It gets a core to itself for this long."""
+"""The seconds for which a lab gets a whole core after a crash or a switchover, whose downtime is CPU-bound."""
 RECOVERY_S: Final = 10.0
-"""After a fault is healed, a node is busy for about this long. A cluster that takes longer is mostly waiting."""
+"""The seconds for which a lab counts as recovering after a fault is healed. After that, it is mostly waiting."""
 LABS_PER_CORE: Final = 3
-"""A lab of three nodes takes about 1 GB."""
+"""The maximum number of labs per core. This bounds memory use: a lab of three nodes takes about 1 GB."""
 BACK_OFF: Final = 0.7
 SPARE_S: Final = 15.0
-"""How long a lab that is handed on waits for another drill."""
+"""The seconds for which a finished run's lab is kept, so that another drill can reuse it."""
 
 
 def phase_of(live: Live | None) -> LabPhase:
-    """Return the phase of a run from what it has published."""
-    if live is None or not live.faults:  # a load may wait for the manager's loop
+    """Return the phase of a run, given the live status that the run has published."""
+    # Before the first fault, the workload may be running while the drill waits for the manager's loop.
+    if live is None or not live.faults:
         return LabPhase.WATCHING if live and live.phase == "load" else LabPhase.STARTING
     if any(fault.fault in CPU_BOUND and live.elapsed_s < fault.at_s + RESTART_S for fault in live.faults):
         return LabPhase.RESTARTING
@@ -71,7 +75,7 @@ def phase_of(live: Live | None) -> LabPhase:
 
 
 def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int, idle_cores: float = 0.0) -> int:
-    """Return how many more labs can start beside some others. The first always can."""
+    """Return how many more labs can start, given the phases of the running labs. If none is running, at least 1."""
     phases = list(phases)
     starting = phases.count(LabPhase.STARTING)
     unreserved = (cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING]
@@ -94,7 +98,13 @@ class _SpareLab:
 
 
 class LocalLabs:
-    """An executor whose number of places changes with the phases of its runs, unless ``jobs`` fixes it."""
+    """An executor that runs drills in local labs, and adapts its concurrency to the phases of the running drills.
+
+    Args:
+        server: The fork server that starts the runs' processes.
+        jobs: A fixed number of concurrent runs, or None to adapt the number.
+        stores: The parent directory of the runs' stores.
+    """
 
     def __init__(self, server: ForkServer, jobs: int | None, stores: Path) -> None:
         self._server, self._jobs, self._stores = server, jobs, stores
@@ -110,45 +120,47 @@ class LocalLabs:
 
     @property
     def places(self) -> int:
-        """The runs in progress, and those that may start now."""
+        """The current concurrency limit: the number of runs in progress plus the number that may start now."""
         if self._jobs:
             return self._jobs
         phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
         if -math.inf < idle < SATURATED_CORES and len(phases) > self._cores:
-            return len(phases) + len(self._spares)  # the labs need more than is reserved for them
+            # The CPU is saturated, so the labs use more than their reservations. Start no new lab.
+            return len(phases) + len(self._spares)
         for folder, run in self._runs.items():
-            # A lab that starts now would be at its busiest when such a drill injects its fault.
+            # Hold back a core for a CPU-bound drill that has not injected its fault yet. A lab that started now
+            # would be at its busiest just when that fault is injected.
             needs_core = not self._cpu_bound.isdisjoint(run.words) and not (
                 (live := _live(folder)) and live.faults
             )
-            idle -= needs_core + (
-                time.monotonic() < run.started_s + WINDOW_S
-            )  # the second is not measured yet
+            # Also hold back a core for a run that started too recently to show in the measured load.
+            idle -= needs_core + (time.monotonic() < run.started_s + WINDOW_S)
         room = room_for(phases, self._cores, _capacity.free_bytes(), idle)
-        return len(phases) + max(room, len(self._spares))  # a drill on a spare lab needs no start
+        # A drill can always use a spare lab, because that lab is already running.
+        return len(phases) + max(room, len(self._spares))
 
     def protect(self, drill_file: str) -> None:
         """Keep a core free for the fault of a drill that is about to be run."""
         self._cpu_bound.add(drill_file)
 
     def phase(self, drill_file: str) -> LabPhase | None:
-        """Return the phase of a drill, or None unless it is running."""
+        """Return the phase of a drill, or None if the drill is not running."""
         return next((_phase(folder) for folder, run in self._runs.items() if drill_file in run.words), None)
 
     async def run(self, words: Sequence[str]) -> RunEnd:
-        """See Executor."""
-        if self._spares:  # this run has taken its place
+        """Run a command in a new process. See ``Executor.run``."""
+        if self._spares:  # This run takes the slot of a spare lab, so remove that lab.
             self._remove(self._spares[0])
         return await self._run_in(self._fork(), words, None)
 
     async def run_sharing(self, words: Sequence[str], kind: Hashable, needs_first_primary: bool) -> RunEnd:
-        """Run a drill on the lab that another failure has left, or else on one that starts from a copy.
+        """Run a drill on a spare lab of an earlier run, or else on a new lab that starts from a saved copy.
 
-        With one job, neither is used.
+        If ``jobs`` is 1, the drill gets an ordinary new lab.
 
         Args:
-            kind: Is equal for the drills that need the same lab.
-            needs_first_primary: Whether a lab that has failed over is of no use to this drill.
+            kind: A key that is equal for drills that can use the same lab.
+            needs_first_primary: Whether the drill requires a lab that still has its original primary.
         """
         if self._jobs == 1:
             return await self.run(words)
@@ -172,7 +184,7 @@ class LocalLabs:
         return end
 
     async def close(self) -> None:
-        """Remove the spare labs and the copies."""
+        """Remove the spare labs, and delete the saved copies from which labs start."""
         for copy in self._copies.values():
             copy.close()
         while self._spares:
@@ -195,14 +207,19 @@ class LocalLabs:
         task.add_done_callback(self._stopping.discard)
 
     async def _run_in(self, process: ForkedProcess, words: Sequence[str], copy: IO[bytes] | None) -> RunEnd:
-        """After a run that overload has spoilt, fewer run at once until its drill has been repeated."""
+        """Run a command in a forked process.
+
+        If a drill is inconclusive, probably because of overload, lower the concurrency until that drill has been
+        rerun conclusively.
+        """
         cores = self._cores
         self._runs[process.folder] = _Started(words, time.monotonic())
         try:
             end = await process.run(words, copy)
         finally:
             del self._runs[process.folder]
-        if "error" not in end.document:  # until then, an error is the cluster's fault, and not the load's
+        # Until some run has produced a report, blame errors on the cluster and not on overload.
+        if "error" not in end.document:
             self._has_started = True
         if words[0] == "drill" and end.disturbed and self._has_started:
             self._cores = min(self._cores, cores * BACK_OFF)
@@ -216,7 +233,10 @@ class LocalLabs:
 
 @contextlib.asynccontextmanager
 async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Callable[[Path], Executor]]:
-    """Yield what makes an executor for a directory of stores. Its fork server warms up meanwhile."""
+    """Yield a factory that creates an executor, given the directory for the runs' stores.
+
+    The fork server is started at once, so that it can import its modules before the first run.
+    """
     model = system(spec.system)._simulated(spec)
     async with contextlib.AsyncExitStack() as opened:
         server = opened.enter_context(contextlib.closing(ForkServer([spec.system, model.system])))

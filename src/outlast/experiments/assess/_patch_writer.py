@@ -12,11 +12,15 @@ from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 
 CORRECTIONS: Final = {REVIEW_KEY: "corrected"}
-"""The settings that stand for the review's corrections."""
+"""A pseudo-setting that means "apply the corrections from the configuration review"."""
 
 
 class PatchWriter:
-    """changes: returns how to apply settings. It is slow, so it is asked once for each."""
+    """Adds to an assessment's remedies the file diffs and manual steps that apply them.
+
+    Args:
+        changes: Returns the diffs and steps that apply some settings. It is slow, so its results are cached.
+    """
 
     def __init__(self, changes: Callable[[Settings], tuple[ConfigChange, ...]]) -> None:
         self._changes = changes
@@ -32,7 +36,7 @@ class PatchWriter:
         )
 
     def stored(self, assessment: Assessment) -> Assessment:
-        """Return it completed, and write the patch into its directory."""
+        """Return the assessment with its diffs and steps, and write any recommended diffs to ``fix.patch``."""
         assessment, file = self.completed(assessment), Path(assessment.store, "fix.patch")
         if not assessment.recommendation or not (
             patch := "".join(change.diff for change in assessment.recommendation.changes)

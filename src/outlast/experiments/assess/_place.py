@@ -1,4 +1,4 @@
-"""Where an assessment's failures happen, if not in labs that Outlast builds."""
+"""The interface to a "place": an environment, other than Outlast's own labs, in which an assessment runs."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ from outlast.systems.assessment import FailureMode
 
 @dataclass(frozen=True, slots=True)
 class ExcludedFailure:
-    """A failure of the list that a place does not run.
+    """A standard failure that cannot be run in a given ``AssessedPlace``.
 
     Attributes:
-        shortens_list: Whether its absence rules out a pass. Otherwise only a lab can test it.
-        is_optional: Whether a fix counts as verified without it, because it reaches beyond the assessed cluster.
+        shortens_list: Whether leaving the failure out prevents the verdict ``pass``. If False, the failure can only
+            ever be tested in a lab.
+        is_optional: Whether a fix can count as verified without this failure, because the failure affects more than
+            the assessed cluster.
     """
 
     failure: FailureMode
@@ -32,11 +34,11 @@ class ExcludedFailure:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRun:
-    """One run that an assessment asks of its place.
+    """A request to an ``AssessedPlace`` to run one drill.
 
     Attributes:
-        failure: As the place has listed it.
-        drill: Its drill, with the assessment's limits.
+        failure: The failure, as ``AssessedPlace.failures`` returned it.
+        drill: The failure's drill, with the assessment's limits.
         spec: The assessed cluster, with ``settings`` applied.
         settings: The remedy to try, or {} for the user's own configuration.
         model_s: The longest outage that the cluster's settings allow for one failover.
@@ -53,22 +55,25 @@ class PlacedRun:
 
 
 class PlaceUnusableError(OutlastError):
-    """No further failure may run. The message gives the cluster's state, and the hint how to repair it."""
+    """The cluster is in a state in which no further failure may be run.
+
+    The message describes the state, and the hint explains how to repair the cluster.
+    """
 
     exit_code = 2
 
 
 class AwaitsOperatorError(PlaceUnusableError):
-    """All that is wrong is a stopped server which, by the cluster's design, only an operator starts."""
+    """The only problem is a stopped server that, by the cluster's design, an operator must start manually."""
 
 
 class AssessedPlace(Protocol):
-    """Runs the failures one at a time, on a cluster that the user's own tools have built.
+    """An environment that runs an assessment's failures one at a time, on a cluster built by the user's own tools.
 
     Attributes:
-        title: For the report, such as "in place, on the attached cluster staging".
-        tries_fixes: Whether ``run`` accepts settings.
-        overhead_s: The usual time that a run takes besides its load.
+        title: A description for the report, such as "in place, on the attached cluster staging".
+        tries_fixes: Whether ``run`` can apply changed settings, so that fixes can be tested.
+        overhead_s: The typical duration of a run, not counting its workload.
     """
 
     title: str
@@ -76,15 +81,15 @@ class AssessedPlace(Protocol):
     overhead_s: float
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return each failure of a cluster's list, adapted or excluded, in the order in which they are to run."""
+        """Return the cluster's standard failures in running order, each either adapted to this place or excluded."""
         ...
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return what that list does not cover here."""
+        """Return the risks that the failures from ``failures`` do not cover in this place."""
         ...
 
     def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        """Return the review of what a cluster runs, or None if there is nothing to review."""
+        """Return the results of reviewing the cluster's configuration, or None if there is nothing to review."""
         ...
 
     def replay(self, failure: str, seed: int) -> str:
@@ -92,7 +97,7 @@ class AssessedPlace(Protocol):
         ...
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Run one drill on a healthy cluster. If this is cancelled, it heals the faults. Raises PlaceUnusableError."""
+        """Run one drill on a healthy cluster. On cancellation, heal the drill's faults. Raises PlaceUnusableError."""
         ...
 
     async def leave(self) -> None:
@@ -100,5 +105,5 @@ class AssessedPlace(Protocol):
         ...
 
     def completed(self, assessment: Assessment) -> Assessment:
-        """Return the results so far, with what only the place knows."""
+        """Return the assessment so far, extended with the details that only this place can provide."""
         ...

@@ -1,4 +1,7 @@
-"""The experiments and outcomes of an assessment of the user's program. No setting of the cluster is a fix for those."""
+"""Builds the experiments, and interprets the runs, when the user's program is assessed instead of the cluster.
+
+Such an assessment never proposes a cluster setting as a fix.
+"""
 
 from __future__ import annotations
 
@@ -23,9 +26,9 @@ _KINDS: Final = {
     "split_brain": FindingKind.TWO_WRITERS,
     "outage": FindingKind.SLOW_RECOVERY,
 }
-"""By check. Any other check that is about the program shows a ``PROGRAM_ERROR``."""
+"""The kind of finding for each check name. Any other check of the program maps to ``PROGRAM_ERROR``."""
 _PROGRAM_RULES: Final = "program-"
-"""How the names of the causes that lie in a program begin."""
+"""The name prefix of the root-cause rules that blame the user's program."""
 _OF_THE_EXPERIMENT: Final = ("experiment", "fault_effects", "as_planned")
 _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
@@ -34,10 +37,12 @@ def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experime
     """Return a failure's experiment. Raises ConfigError or UnavailableError if a lab cannot run it."""
     experiment = experiment_of(failure.mode, failure.spec, rto_s)
     drill, limit_s = experiment.drill, experiment.outage_limit_s + failure.commit_wait_s
-    # A fault that is held extends the run by itself. Otherwise the duration must cover the limit.
+    # If a fault is held until the clients recover, it extends the run by itself. Otherwise the duration must cover
+    # the outage limit.
     is_held = drill.unaided and any(entry.fault for entry in drill.timeline)
     duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s + _PAST_LIMIT_S)
-    # No loss is allowed by default. Stating that would leave a program that only reads without a verdict.
+    # Set no limit on lost writes: the default already allows none, and an explicit limit would leave a read-only
+    # program without a verdict.
     drill = replace(drill, checks={"outage_s": limit_s}, duration_s=duration_s)
     return replace(experiment, drill=drill, outage_limit_s=limit_s, _program=failure)
 
@@ -72,7 +77,8 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     found = _sightings(failed, report, usual.found)
     open_kinds = set(FindingKind) if is_spoiled else {kind for kind in map(_kind, undecided) if kind}
     if any(_kind(check) is FindingKind.SLOW_RECOVERY for check in failed):
-        open_kinds.add(FindingKind.SLOW_RECOVERY)  # it may be listed under another kind with the same cause
+        # The slow recovery is not ruled out: it may have been merged into another finding with the same cause.
+        open_kinds.add(FindingKind.SLOW_RECOVERY)
     undecided.sort(key=lambda check: check["name"] not in _OF_THE_EXPERIMENT)
     return replace(
         usual,
@@ -93,7 +99,7 @@ def _has_moved_back(report: Document) -> bool:
 
 
 def _had_no_commit(report: Document, experiment: Experiment) -> bool:
-    """Return whether a fault waited for a commit in vain."""
+    """Return whether a fault waited for the program to commit, and no commit came."""
     waits = experiment._program is not None and experiment._program.commit_wait_s > 0
     return waits and any(fault["effective"] is False for fault in report["faults"])
 
@@ -107,7 +113,7 @@ def _kind(check: Document) -> FindingKind | None:
 def _sightings(
     failed: Sequence[Document], report: Document, usual: Mapping[FindingKind, Sighting]
 ) -> dict[FindingKind, Sighting]:
-    """Return the findings of the failed checks. Downtime that follows from another finding is not one more."""
+    """Return the findings of the failed checks. Downtime is omitted if it has the same cause as a program error."""
     errors = [check for check in failed if _kind(check) is FindingKind.PROGRAM_ERROR]
     explained = {_cause(check).get("rule") for check in errors} - {None}
     found = {}

@@ -1,4 +1,4 @@
-"""Which failures of the list an assessment runs, and which of them the user accepts."""
+"""Selects the failures that an assessment runs, and the failures whose findings the user accepts."""
 
 from __future__ import annotations
 
@@ -17,13 +17,14 @@ _last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureSelection:
-    """Names of failures.
+    """The choice of failures for an assessment, by drill name.
 
     Attributes:
-        only: The failures to run, or () for all. Leaving one out rules out a pass.
+        only: The failures to run, or () for all. If any failure is left out, the verdict cannot be ``pass``.
         accepted: The failures that run, but neither fail the assessment nor call for a fix.
-        skipped: The failures to leave out. That rules out a pass.
-        not_allowed: The optional failures that the place does not run. That rules out a pass, but not a verified fix.
+        skipped: The failures to leave out. If there are any, the verdict cannot be ``pass``.
+        not_allowed: The optional failures that the ``AssessedPlace`` does not run. If there are any, the verdict
+            cannot be ``pass``, but a fix can still be verified.
     """
 
     only: tuple[str, ...] = ()
@@ -33,7 +34,7 @@ class FailureSelection:
 
     @property
     def is_shortened(self) -> bool:
-        """Whether a fix may miss failures, including those that only the changed cluster has."""
+        """Whether ``only`` or ``skipped`` restricts the failures, so that a fix cannot be fully verified."""
         return bool(self.only or self.skipped)
 
     def selects(self, name: str) -> bool:
@@ -41,7 +42,10 @@ class FailureSelection:
         return not self.only or name in self.only
 
     def check_names(self, failures: Sequence[FailureMode]) -> None:
-        """Raise ConfigError if a selected or accepted failure is not on the list, provided that there is one."""
+        """Raise ConfigError if a name in ``only`` or ``accepted`` is unknown, or ``only`` excludes an accepted failure.
+
+        If ``failures`` is empty, no name counts as unknown.
+        """
         known = [failure.drill.name for failure in failures]
         for option, names in (("--only", self.only), ("--accept", self.accepted)):
             for name in names:
@@ -61,7 +65,7 @@ class FailureSelection:
 
 
 def failure_names(values: object, option: str) -> tuple[str, ...]:
-    """Return the distinct names in a string or in several, each separated by commas. Raises ConfigError."""
+    """Split one or more comma-separated strings into deduplicated failure names. Raises ConfigError."""
     if values is None:
         return ()
     texts = values if isinstance(values, Iterable) and not isinstance(values, str) else [values]
@@ -76,7 +80,7 @@ def failure_names(values: object, option: str) -> tuple[str, ...]:
 
 
 def failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
-    """Return a cluster's failures. The last answer is kept, because listing them is slow."""
+    """Return a cluster's standard failures. For labs, the last result is cached, because listing them is slow."""
     if place is not None:
         return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
     if not _last_listed or _last_listed[0][0] is not spec:

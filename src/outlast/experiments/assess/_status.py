@@ -19,7 +19,12 @@ _WORDS: Final = {FindingKind.NEEDLESS_FAILOVER: "needless demotion"}
 
 @dataclass(frozen=True, slots=True)
 class TrialStatus:
-    """One row of the live table. text: the state in words. left_s: an estimate, while it runs."""
+    """One row of the live progress table.
+
+    Attributes:
+        text: The state as it is shown to the user.
+        left_s: The estimated remaining time, or None if the trial is not running.
+    """
 
     label: str
     state: Literal["queued", "running", "passed", "found", "unknown"]
@@ -28,14 +33,14 @@ class TrialStatus:
 
 
 def label_of(trial: Trial) -> str:
-    """Return a trial's failure, and the fix that it tries."""
+    """Return a label that names a trial's failure and, if there is one, the fix that the trial tests."""
     return trial.experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
 
 
 def statuses(
     cases: Sequence[FailureCase], estimates: Estimates, labs: Executor | None
 ) -> Iterator[TrialStatus]:
-    """Yield a row for each failure of the list, without and with the fix, and for each suspect that has started."""
+    """Yield a row for each standard failure, with and without the fix, and for each started simulation drill."""
     fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
     for case in (*cases, *fixed):
         trial = case.first

@@ -76,12 +76,15 @@ from outlast.systems.registry import system
 
 _SEARCH_MAX_S: Final = 20.0
 _WITH_DRILLS_MAX_S: Final = 110.0
-"""The search and the real runs of its suspects come after the verdict, and may delay the report by this much."""
+"""The maximum seconds for the simulated search plus the real runs of the drills that it proposes.
+
+Both come after the verdict is known, so they only delay the report.
+"""
 
 _OVERTIME_S: Final = 2100.0
 SIMULATED_SHARE: Final = 0.1
 WIND_DOWN_S: Final = 5.0
-"""The least time at the end of the budget that is kept for removing labs and writing the report."""
+"""The minimum seconds reserved at the end of the budget for removing labs and writing the report."""
 WIND_DOWN_SHARE: Final = 0.025
 WIND_DOWN_MAX_S: Final = 15.0
 _POLL_S: Final = 0.5
@@ -94,13 +97,15 @@ class AssessmentRequest:
     Attributes:
         replay: The command that repeats the assessment.
         warnings: How the lab may differ from the user's cluster.
-        changes: Returns how to apply settings to the user's own files.
-        started_ns: When the budget began to run, monotonic.
-        review: That of the user's files, if it was made already.
-        _on_verdict: Gets the results so far, once, if the verdict is known while work remains.
-        _may_run_over: Whether the list and its fix may take up to ``_OVERTIME_S`` longer than the budget.
-        _place: Runs the failures instead of labs.
-        _program: The user's program and its list, if that is assessed instead of the cluster.
+        changes: Returns the diffs and steps that apply some settings to the user's own files.
+        started_ns: The monotonic time from which the budget counts.
+        review: The review of the user's configuration files, or None if it has yet to be made.
+        _on_verdict: Called at most once with the results so far, as soon as the verdict is known.
+        _may_run_over: Whether testing the standard failures and the fix may exceed the budget, by up to
+            ``_OVERTIME_S``.
+        _place: The environment that runs the failures, or None to use labs.
+        _program: The user's program and the failures to test it with, if the program is assessed instead of the
+            cluster.
     """
 
     spec: ClusterSpec
@@ -128,7 +133,7 @@ def _failures_in_labs(request: AssessmentRequest, spec: ClusterSpec) -> Sequence
 
 
 async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
-    """Make sure that this machine has the cluster's programs, and return the request to run here.
+    """Make sure that the cluster's programs are installed, and return the request with its start time adjusted.
 
     A download, and the wait for the user's consent to it, do not count towards the budget.
 
@@ -145,11 +150,11 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
 
 
 class Assessor:
-    """One assessment. Making it starts and writes nothing.
+    """Runs one assessment. The constructor only plans: it starts no lab and stores no result.
 
     Raises:
-        UnavailableError: The cluster or each of its failures cannot be run here.
-        ConfigError: The cluster is invalid, or no failure fits into the budget.
+        UnavailableError: This machine cannot run the cluster, or cannot run any of its failures.
+        ConfigError: The cluster is invalid, or the budget is too short for the first failure.
     """
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
@@ -212,7 +217,8 @@ class Assessor:
         Args:
             store: An empty directory.
             labs: Runs drills, and stores them below ``store / "runs"``.
-            simulations: Runs the batches of the simulation. Both are None if the request has a place.
+            simulations: Runs the batches of the simulation. Both executors are None if the request has a
+                ``_place``.
         """
         self._store, self._files = store, _DrillFiles(store)
         with in_use(store):
@@ -274,7 +280,12 @@ class Assessor:
         return self._place.review(spec) if self._place else system(spec.system)._review(spec)
 
     def _allowed_at(self, place: AssessedPlace) -> list[FailureMode]:
-        """Return the failures that a place runs, and note the others. Raises ConfigError if one of those is named."""
+        """Return the failures that ``place`` can run, and record the excluded ones.
+
+        Raises:
+            ConfigError: ``--only`` or ``--accept`` names an excluded failure.
+            UnavailableError: Every failure is excluded.
+        """
         failures, selection = place.failures(self._spec), self._selection
         excluded = [failure for failure in failures if isinstance(failure, ExcludedFailure)]
         for left in excluded:
@@ -310,7 +321,7 @@ class Assessor:
                 raise ConfigError(f"{failure.drill.name} cannot be tested: {reason}", key="--only")
 
     def _add(self, failure: FailureMode) -> str:
-        """Add a failure, or else list it as not tested and return the reason."""
+        """Add a case for a failure and return "". If the failure cannot run, list it as untested and return why."""
         objectives, selection = self._request.objectives, self._selection
         try:
             if failure.drill.name in selection.skipped:
@@ -340,7 +351,7 @@ class Assessor:
 
     @cached_property
     def _untestable(self) -> Sequence[UntestedItem]:
-        """What the list leaves out. Every checkpoint needs it, and it is slow to derive."""
+        """The risks that the standard failures do not cover. Cached, because each checkpoint needs this slow result."""
         if self._place:
             return self._place.untested(self._spec)
         if self._request._program:
@@ -353,7 +364,7 @@ class Assessor:
 
     @property
     def _is_complete(self) -> bool:
-        """Whether the list and its fix have run. Whatever else runs cannot change the verdict."""
+        """Whether all required runs of the standard failures and of the fix are done. Optional runs may remain."""
         return all(wish.is_extra for wish in wishes(self._cases))
 
     @property
@@ -386,7 +397,10 @@ class Assessor:
         return list(statuses(self._cases, self._estimates, labs))
 
     async def _simulate(self, executor: Executor) -> None:
-        """Search the recommended configuration for suspects, or the user's own if no change is recommended."""
+        """Simulate the cluster to find further drills that may break it, and add those drills as cases.
+
+        The simulation uses the recommended configuration, or the user's own if no change is recommended.
+        """
         cases = self._fixed if result.recommendation_of(self._cases) else []
         cases = cases or listed(self._cases)
         spec, settings = cases[0].experiment.spec, cases[0].first.settings
@@ -431,11 +445,11 @@ class Assessor:
 
     @property
     def _fixed(self) -> list[FailureCase]:
-        """The list with the latest form of the change."""
+        """The cases of the latest fix round, or [] if no change has been proposed."""
         return [case for last in rounds_of(self._cases)[-1:] for case in last.cases.values()]
 
     async def _run_trials(self, labs: Executor) -> None:
-        """Keep every place busy, until no run is wanted or the time is up."""
+        """Run as many trials at once as ``labs`` allows, until no more runs are needed or the time is up."""
         running: set[asyncio.Task[None]] = set()
         tasks: dict[Trial, asyncio.Task[None]] = {}
         try:
@@ -474,7 +488,10 @@ class Assessor:
                 await _ended(running)
 
     async def _run_in_turn(self) -> None:
-        """Run the trials at the request's place. Nothing else is computed during a run, which shares this process."""
+        """Run the trials one at a time in the request's ``AssessedPlace``.
+
+        Nothing else is computed during a run, because the run executes in this process.
+        """
         assert self._place is not None
         try:
             with contextlib.suppress(TimeoutError):
@@ -499,7 +516,7 @@ class Assessor:
     def _next(self, places: int) -> Trial | None:
         first = self._cases[0].first
         if not first.outcomes and not first.is_running:
-            return first  # the budget was accepted for it
+            return first  # The constructor has checked that the budget allows this first trial.
         return next_trial(self._cases, self._estimates, self._left_s, places)
 
     async def _run_trial(self, trial: Trial, labs: Executor | None) -> None:
@@ -514,7 +531,8 @@ class Assessor:
         except (
             UnavailableError,
             ConfigError,
-        ) as error:  # the executor or a file is gone; the findings remain
+        ) as error:
+            # The executor or a file has become unavailable. Keep the findings so far.
             outcome = RunOutcome(seed=seed, gap=error.message, is_refused=True)
         finally:
             trial.is_running = False
@@ -531,9 +549,9 @@ class Assessor:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
 
     async def _outcome(self, trial: Trial, labs: Executor | None, seed: int) -> RunOutcome:
-        """Run a trial. Only its first run may use the lab of another failure.
+        """Run a trial once. Only a trial's first run may reuse the lab of another failure.
 
-        That lab was proved healthy, so a finding there counts even if a new lab does not repeat it.
+        A reused lab has passed a health check, so a finding there counts even if a new lab does not reproduce it.
         """
         experiment, drill = trial.experiment, trial.experiment.drill
         if labs is None:
@@ -544,7 +562,8 @@ class Assessor:
             )
             return outcome_of(await self._place.run(run), experiment, seed, None)
         words = ["drill", trial.file, "--seed", str(seed), *self._files.packed_option(trial)]
-        if experiment._program:  # what it leaves in a lab is unknown, so it gets a new one
+        # The user's program may leave anything behind in a lab, so each of its runs gets a new lab.
+        if experiment._program:
             return program_outcome(await labs.run(words), experiment, seed)
         if not isinstance(labs, LocalLabs) or trial.outcomes or trial.suspected:
             return outcome_of(await labs.run(words), experiment, seed, trial.suspected)
@@ -562,14 +581,21 @@ class Assessor:
         return outcome_of(await labs.run(words), experiment, seed, None)
 
     async def _write_drills(self) -> None:
-        """Store the drills that have not run yet. That takes seconds, so the first labs are started before."""
+        """Write the drill files that are still missing.
+
+        This takes seconds, so it is done after the first labs start.
+        """
         for case in self._cases:
             if not case.first.file:
                 self._files.write(case.first)
                 await asyncio.sleep(0)
 
     async def _checkpoint(self) -> None:
-        """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
+        """Store the findings so far, in case the process is killed.
+
+        For labs, this also computes and caches the remedies' diffs, so that the final report does not wait for
+        them.
+        """
         is_complete = self._is_complete
         assessment = self._assessment("complete" if is_complete else "interrupted")
         is_known = assessment.verdict == "fail" or (
@@ -578,7 +604,8 @@ class Assessor:
         if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
             self._request._on_verdict(assessment)
-        if self._place is None:  # a place would stand idle meanwhile, so its diffs are made once, at the end
+        # An AssessedPlace would be idle while the diffs are computed, so compute those only once, at the end.
+        if self._place is None:
             assessment = await asyncio.to_thread(self._patches.completed, assessment)
         save_assessment(self._store, assessment)
 
@@ -640,7 +667,7 @@ class Assessor:
         return self._place.completed(assessment) if self._place else assessment
 
     def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
-        """A change is not verified while the review of the changed files still has an error."""
+        """Return the recommended change. It is marked unverified if the review of the changed files has an error."""
         remedy = result.recommendation_of(self._cases)
         if remedy is None or not remedy.verified:
             return remedy
@@ -656,7 +683,7 @@ class Assessor:
 
 @dataclass(frozen=True, slots=True)
 class _Share:
-    """Some of an executor's places."""
+    """A view of an executor with a fixed concurrency limit, ``places``."""
 
     executor: Executor
     places: int
@@ -666,7 +693,7 @@ class _Share:
 
 
 async def _more_places(labs: Executor, taken: float) -> None:
-    """Return once a place is free."""
+    """Wait until the executor's concurrency limit is greater than ``taken``."""
     while True:
         await asyncio.sleep(_POLL_S)
         if labs.places > taken:
@@ -712,7 +739,10 @@ def _described(spec: ClusterSpec) -> str:
 
 
 class _DrillFiles:
-    """Writes them to an assessment's directory. They hold secrets until ``remove_secrets``."""
+    """Writes the drill files into an assessment's directory.
+
+    They contain secrets until ``remove_secrets`` is called.
+    """
 
     def __init__(self, store: Path) -> None:
         self._store = store
@@ -732,11 +762,14 @@ class _DrillFiles:
         trial.file = str(file)
 
     def packed_option(self, trial: Trial) -> list[str]:
-        """Return the arguments that give a run the user's files, on any machine. Raises ConfigError."""
+        """Return the ``--packed`` arguments that pass an archive of the user's files to a run, on any machine.
+
+        Return [] if the cluster needs no such files. Raises ConfigError.
+        """
         if (key := setting_texts(trial.settings)) not in self._packed:
             spec, option = trial.experiment.spec, []
             if content := system(spec.system)._packed(spec):
-                # It holds passwords. A file without a name cannot be left behind, even by SIGKILL.
+                # The archive contains passwords, so use an unnamed file, which not even SIGKILL can leave behind.
                 file = self._opened.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
                 file.write(content)
                 file.flush()

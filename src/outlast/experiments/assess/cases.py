@@ -1,4 +1,4 @@
-"""The runs that an assessment has made of each failure, and what they say about each remedy."""
+"""Tracks an assessment's runs of each failure, and decides from them whether each remedy works."""
 
 from __future__ import annotations
 
@@ -22,18 +22,21 @@ Settings = Mapping[str, object]
 
 SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
 ATTEMPTS_MAX: Final = 2
-"""How often a drill is started while its runs prove nothing."""
+"""The maximum number of inconclusive runs of a drill before Outlast gives up on it."""
 _LUCK_MAX: Final = 0.1
-"""The highest chance that a finding which comes and goes stays away from all runs with a fix that does not help."""
+"""The highest acceptable probability that an ineffective fix is verified by luck.
+
+This determines how many clean runs are needed to show that an intermittent finding is gone.
+"""
 
 
 def setting_texts(settings: Settings) -> tuple[str, ...]:
-    """Return settings as ``--set`` takes them, in an order that makes equal settings equal."""
+    """Return settings as ``key=value`` strings for ``--set``, sorted so that the result can serve as a cache key."""
     return tuple(sorted(f"{key}={json.dumps(value)}" for key, value in settings.items()))
 
 
 def settings_text(settings: Settings) -> str:
-    """Return settings for a message."""
+    """Format settings as space-separated ``key=value`` pairs for a message."""
     return " ".join(
         f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
     )
@@ -41,7 +44,12 @@ def settings_text(settings: Settings) -> str:
 
 @dataclass(slots=True, eq=False)
 class Trial:
-    """One drill file and its runs. settings: the remedy that it tries. suspected: what the simulation saw in it."""
+    """One drill on one configuration, with the outcomes of its runs.
+
+    Attributes:
+        settings: The remedy that the trial tests, or {} for the user's own configuration.
+        suspected: The kind of finding that the simulation predicted, if the simulation proposed the drill.
+    """
 
     experiment: Experiment
     settings: Settings = field(default_factory=dict)
@@ -59,7 +67,7 @@ class Trial:
 
     @property
     def is_hopeless(self) -> bool:
-        """Whether its runs keep ending without a full verdict."""
+        """Whether retrying is pointless, because a run was refused or ``ATTEMPTS_MAX`` runs were inconclusive."""
         gaps = [outcome for outcome in self.outcomes if outcome.gap]
         return len(gaps) >= ATTEMPTS_MAX or any(outcome.is_refused for outcome in gaps)
 
@@ -74,24 +82,29 @@ class Trial:
 
 @dataclass(frozen=True, slots=True)
 class Suspicion:
-    """What the simulation saw in a drill."""
+    """The kind of finding that a drill produced in the simulation, with the simulated events."""
 
     kind: FindingKind
     timeline: tuple[TimelineEvent, ...] = ()
 
 
 class Proof(Enum):
-    """What is known about a remedy."""
+    """Whether the runs so far have verified a remedy, refuted it, or left the question open."""
 
     VERIFIED = auto()
     OPEN = auto()
     FAILED = auto()
-    """The finding remains, something worse appeared, or the drill cannot be judged with it."""
+    """The finding remains, a new finding appeared, or the drill gives no verdict with the remedy."""
 
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """What a remedy did for a finding. result: in words. outcome: the run that decided."""
+    """The result of testing a remedy against one finding.
+
+    Attributes:
+        result: A description of the result for the report.
+        outcome: The run that verified or refuted the remedy, if a single run did.
+    """
 
     proof: Proof
     result: str
@@ -131,10 +144,10 @@ class FailureCase:
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
         self._fix: _WholeFix | None = None
-        # The first case of a list keeps these three for all of them.
+        # The next three attributes apply to the whole assessment, and are used only on its first case.
         self._corrections: Settings = {}
         self._precautions: Sequence[Remedy] = ()
-        self._rounds: dict[tuple[str, ...], Any] = {}  # of _fix.FixRound
+        self._rounds: dict[tuple[str, ...], Any] = {}  # the values are _fix.FixRound objects
 
     def _set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
         """Record the recommended change, if there is one, and its parts for this failure's findings."""
@@ -142,7 +155,7 @@ class FailureCase:
 
     @property
     def is_essential(self) -> bool:
-        """Whether it is on the fixed list, and the cluster is not expected to simply ride it out."""
+        """Whether this is a standard failure, not one from the simulation, and is not marked as ``tolerated``."""
         return self.suspicion is None and not self.experiment.failure.tolerated
 
     @property
@@ -151,7 +164,10 @@ class FailureCase:
 
     @property
     def _is_settled(self) -> bool:
-        """Whether its runs leave nothing open that could fail the assessment. An accepted one must have run."""
+        """Whether this failure has been tested enough for the assessment to pass, apart from any findings.
+
+        A failure that the user accepts needs only one run that shows or rules out something.
+        """
         outcomes = self.first.outcomes
         if any(outcome.is_inapplicable for outcome in outcomes):
             return True
@@ -160,7 +176,10 @@ class FailureCase:
         return self.first.is_complete and not any(outcome.has_other_failure for outcome in outcomes)
 
     def trial_with(self, settings: Settings) -> Trial | str:
-        """Return the trial of a remedy, which all findings of this drill share, or why there cannot be one."""
+        """Return the trial of this failure with changed settings, or the reason why that trial cannot run.
+
+        Trials are cached, so all findings of this failure share them.
+        """
         key = setting_texts(settings)
         if key not in self._trials:
             try:
@@ -172,7 +191,7 @@ class FailureCase:
         return self._trials[key]
 
     def remedies_for(self, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the system's remedies. It is asked once for each kind, because it validates a cluster for each."""
+        """Return the system's remedies for a symptom. They are cached by kind, because validating them is slow."""
         if symptom.kind not in self._remedies:
             spec = self.experiment.spec
             self._remedies[symptom.kind] = system(spec.system).remedies(spec, symptom)
@@ -185,7 +204,11 @@ class FailureCase:
         )
 
     def _had(self, kind: FindingKind, changed: RunOutcome) -> bool:
-        """Return whether a finding of a changed cluster is not new. A split brain can have masked a longer outage."""
+        """Return whether the original cluster already had a kind of finding that the run ``changed`` shows.
+
+        A slow recovery also counts as known if a split brain on the original cluster masked an outage at least as
+        long.
+        """
         if self.first.showing(kind):
             return True
         if kind is not FindingKind.SLOW_RECOVERY or not changed.outage_ended:
@@ -194,7 +217,10 @@ class FailureCase:
         return any((run.outage_s or 0.0) >= (changed.outage_s or 0.0) for run in masked)
 
     def _lost_recovery(self, changed: Experiment) -> str:
-        """Return how a change makes this failure wait for an operator, or "". The user may have accepted that."""
+        """Return a message if a change makes this failure require manual recovery, or else "".
+
+        Return "" also if the failure already required manual recovery, or if the user accepts the failure.
+        """
         reason = changed.failure.needs_manual_recovery
         is_known = self.experiment.failure.needs_manual_recovery or self._is_accepted_by_name
         if not reason or not changed.drill.unaided or is_known:
@@ -204,25 +230,25 @@ class FailureCase:
         return f"This change ends automatic recovery: {reason}. {advice}".rstrip(". ")
 
     def findings(self) -> list[Confirmed]:
-        """Return what real runs of it showed on the user's cluster."""
+        """Return the findings from real runs of this failure without a remedy under test."""
         return [Confirmed(self, kind) for kind in FindingKind if self.first.showing(kind)]
 
 
 @dataclass(frozen=True, slots=True)
 class Confirmed:
-    """One kind of finding in one case."""
+    """A finding that real runs have confirmed: one kind of problem under one failure."""
 
     case: FailureCase
     kind: FindingKind
 
     @property
     def worst(self) -> RunOutcome:
-        """The run that shows it most strongly."""
+        """The run in which this finding is most severe."""
         runs, is_loss = self.case.first.showing(self.kind), self.kind is FindingKind.LOST_WRITES
         return max(runs, key=lambda run: (is_loss and not self.case.accepts(run), self.size(run)))
 
     def size(self, outcome: RunOutcome) -> float:
-        """Return the figure by which runs with this finding compare."""
+        """Return the finding's magnitude in a run: the lost writes, or the seconds of split brain or downtime."""
         figures = {
             FindingKind.LOST_WRITES: outcome.acked_lost,
             FindingKind.TWO_WRITERS: outcome.two_writers_s,
@@ -231,22 +257,25 @@ class Confirmed:
 
     @property
     def is_accepted(self) -> bool:
-        """Whether it does not fail the assessment."""
+        """Whether this finding is reported without failing the assessment."""
         return self.case.suspicion is not None or self.case._is_accepted_by_name or self._is_allowed
 
     @property
     def _is_allowed(self) -> bool:
-        """Whether it is a remaining risk, or a loss within the RPO."""
+        """Whether this finding is unavoidable downtime, or data loss within the RPO."""
         return self._is_risk or (self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst))
 
     @property
     def _is_accepted_by_name(self) -> bool:
-        """Whether it would fail the assessment if the user had not accepted its failure."""
+        """Whether this finding is accepted only because the user named its failure in ``--accept``."""
         return self.case._is_accepted_by_name and not self._is_allowed
 
     @property
     def _is_risk(self) -> bool:
-        """Whether it is downtime that no configuration can prevent. Staying down after the repair is not."""
+        """Whether this finding is downtime that no configuration can prevent.
+
+        Downtime does not qualify if the cluster still has no primary after all faults are healed.
+        """
         is_downtime = self.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
         experiment = self.case.experiment
         is_repaired = all(entry.heal != "never" for entry in experiment.drill.timeline)
@@ -255,12 +284,15 @@ class Confirmed:
 
     @property
     def by_design(self) -> bool:
-        """Whether the configuration allows it on purpose."""
+        """Whether the configuration deliberately allows this data loss or downtime."""
         return self.worst.by_design if self.kind is FindingKind.LOST_WRITES else bool(self.intended_wait)
 
     @property
     def intended_wait(self) -> str:
-        """Why the configuration stops writes on purpose until the repair, or "". That still fails an assessment."""
+        """The reason why the configuration deliberately stops writes until the fault is repaired, or "".
+
+        Such downtime still fails an assessment.
+        """
         experiment = self.case.experiment
         is_downtime = self.kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
         if not is_downtime or not experiment.drill.unaided or self._is_risk or experiment._program:
@@ -272,7 +304,10 @@ class Confirmed:
 
     @property
     def symptom(self) -> ObservedSymptom:
-        """The finding as its system is told of it. It comes from the first run, so that the remedies stay the same."""
+        """The description of this finding from which the system's plugin derives remedies.
+
+        It comes from the first run that showed the finding, so that later runs do not change the remedies.
+        """
         outcome, place = self.case.first.showing(self.kind)[0], self.case.experiment._place
         return ObservedSymptom(
             kind=self.kind,
@@ -286,17 +321,22 @@ class Confirmed:
         )
 
     def candidates(self) -> Sequence[Remedy]:
-        """Return the system's remedies, the smallest first.
+        """Return the system's candidate remedies for this finding, the smallest change first.
 
-        None are sought for what needs no fix. Nor for an intended wait: ending it gives up durability, and the remedy
-        for that would bring the wait back.
+        There are none for a failure that the simulation proposed or the user accepts, for unavoidable downtime, or
+        for the user's program. There are also none for an ``intended_wait``: ending the wait would give up
+        durability, and the remedy for the resulting data loss would bring the wait back.
         """
         if self.case.suspicion or self.case._is_accepted_by_name or self._is_risk or self.intended_wait:
             return ()
         return () if self.case.experiment._program else self.case.remedies_for(self.symptom)
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
-        """Return its part of the recommended change, or else its smallest remedy. None if that has failed."""
+        """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
+
+        If a change is recommended and the finding fails the assessment, the remedy is the finding's part of that
+        change. Otherwise it is the smallest candidate that has not been refuted.
+        """
         if (fix := self.case._fix) and not self.is_accepted:
             attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
             if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
@@ -312,7 +352,10 @@ class Confirmed:
         return None
 
     def attempt(self, settings: Settings) -> Attempt:
-        """Return what the runs with these settings say about this finding. One run that still shows it decides."""
+        """Return whether the runs with these settings have removed this finding.
+
+        A single run that still shows the finding refutes the remedy.
+        """
         trial = self.case.trial_with(settings)
         if isinstance(trial, str):
             return Attempt(Proof.FAILED, f"it cannot be run here: {trial}")
@@ -339,7 +382,7 @@ class Confirmed:
         return math.ceil(math.log(_LUCK_MAX, absent)) if 0 < absent < 1 else 1
 
     def _objection(self, outcome: RunOutcome) -> str:
-        """Return how a run with a remedy refutes it, or ""."""
+        """Return the reason why a run with a remedy refutes that remedy, or "" if it does not."""
         for kind, sighting in outcome.found.items():
             if kind is FindingKind.LOST_WRITES and self.case.accepts(outcome) and not self.is_accepted:
                 continue
@@ -376,10 +419,11 @@ class Confirmed:
 
 
 def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
-    """Return the findings that have the same kind and remedy together, the most severe first.
+    """Group the findings that have the same kind and remedy. Failing groups come first, in order of severity.
 
-    Data loss with different causes stays apart, and so does what is accepted or by design from what is not. The first
-    of a group stands for it: one whose remedy is verified or being run, else the largest.
+    Data losses with different causes are not merged. Neither are findings that differ in whether they are accepted
+    or by design. The first finding of a group represents the group: preferably one whose remedy is verified or
+    being tested, and otherwise the largest.
     """
     groups: dict[object, list[tuple[tuple[bool, bool, float], Confirmed]]] = {}
     for finding in (finding for case in cases for finding in case.findings()):
@@ -407,9 +451,10 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
 
 
 def combination(groups: Sequence[Sequence[Confirmed]]) -> tuple[Remedy, list[Confirmed]] | None:
-    """Return the verified remedies as one change, and the findings that it must remove. None if there is none.
+    """Merge the verified remedies into one change, and return it with the findings that it must remove.
 
-    Where two remedies set the same key, the one wins that more of the findings have among their candidates.
+    Return None if no remedy is verified. If two remedies set the same key, the remedy that is a candidate for more
+    findings wins.
     """
     leads = [group[0] for group in groups if not group[0].is_accepted]
     chosen = [

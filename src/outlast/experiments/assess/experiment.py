@@ -1,4 +1,4 @@
-"""A failure as a drill on one cluster: its limits, its expected length, and its form under a remedy."""
+"""Turns a failure into a drill for one cluster, with outage limits and an expected duration."""
 
 from __future__ import annotations
 
@@ -19,12 +19,19 @@ from outlast.systems._program_failures import ProgramFailure
 from outlast.systems.assessment import FailureMode
 
 _HELD_MAX: Final = 4.0
-"""A cluster that is still down after so many times what its timeouts allow is waiting for the repair."""
+"""A cap on the wait for recovery under a generous RTO, as a multiple of the outage that the timeouts allow.
+
+A cluster that is still down by then is assumed to stay down until the fault is healed.
+"""
 _HELD_MAX_S: Final = 1200.0
-"""The least time before that is concluded, unless it waits by design. Linux gives up on a peer after 16 minutes."""
+"""The lower bound, in seconds, on the cap from ``_HELD_MAX``.
+
+It is this high because Linux gives up on a TCP peer only after 16 minutes. The bound does not apply to a failure
+that needs manual recovery by design.
+"""
 _PAST_LIMIT_S: Final = 3.0
 REJOIN_S: Final = 6.0
-"""The usual time from the last heal until a drill has shown recovery."""
+"""The typical seconds from the healing of the last fault until a drill has observed the recovery."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,11 +41,12 @@ class Experiment:
     Attributes:
         drill: The failure's drill with the assessment's limits, so that ``outlast drill`` fails on each finding.
         model_s: The longest outage that the cluster's settings allow for one failover.
-        outage_limit_s: The drill's limit.
-        allowance_s: By how much that is below the RTO, because the fault may not land at the worst time.
-        _after_healing_s: The limit on the recovery that follows the healing, if its faults are healed on time.
-        _place: Where it runs, or None for a lab.
-        _program: Its failure, if it tests the user's program.
+        outage_limit_s: The drill's limit on downtime.
+        allowance_s: The margin by which ``outage_limit_s`` is below the RTO. It allows for a fault that does not
+            happen at the worst moment of the manager's loop.
+        _after_healing_s: The limit on the recovery time after healing, if the faults are healed at fixed times.
+        _place: The environment in which the experiment runs, or None for a lab.
+        _program: The failure's details if the experiment tests the user's program, or else None.
     """
 
     failure: FailureMode
@@ -58,18 +66,18 @@ class Experiment:
 
     @property
     def measures_rto(self) -> bool:
-        """Whether its outage is the cluster's recovery time, and not simply the length of its faults."""
+        """Whether the outage measures the cluster's recovery time, and not just how long the faults last."""
         return not self.failure.needs_manual_recovery and not _is_brief(self.failure)
 
     @property
     def _recovery_limit_s(self) -> float:
-        """The limit as the user states it: without the allowance, and without the time until a healing."""
+        """The recovery limit to show to the user. It includes ``allowance_s``, and excludes the time until healing."""
         limit_s = self.outage_limit_s if self._after_healing_s is None else self._after_healing_s
         return round(limit_s + self.allowance_s, 1)
 
     @property
     def _is_cpu_bound(self) -> bool:
-        """Whether its downtime is work, such as crash recovery, and not the wait for a timeout."""
+        """Whether the downtime is spent computing, as in crash recovery, rather than waiting for a timeout."""
         timeline = self.drill.timeline
         return len(timeline) == 1 and any(
             (entry.fault or entry.action) in CPU_BOUND and "process" not in entry.params for entry in timeline
@@ -77,13 +85,13 @@ class Experiment:
 
     @property
     def faulty_s(self) -> float:
-        """The time from its first fault until its last heal, if the clients do not recover before."""
+        """The time from the first fault until the last fault is healed, unless the clients recover earlier."""
         held_s = self.outage_limit_s + _PAST_LIMIT_S if self.drill.unaided else 0.0
         return max(held_s, _faulty_s(self.drill, self.model_s))
 
     @property
     def load_s(self) -> float:
-        """How long its load is expected to run."""
+        """The expected duration of the workload."""
         drill = self.drill
         if any(entry.heal == "never" for entry in drill.timeline):
             return max(drill.duration_s, self.model_s)
@@ -127,10 +135,11 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 
 
 def _retimed(first: Experiment, spec: ClusterSpec) -> FailureMode:
-    """Return the failure with times that suit the new timeouts.
+    """Return the failure with its times scaled to the timeouts of ``spec``.
 
-    A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having tested
-    anything. A disturbance that is to be tolerated keeps its length, because outlasting it is the remedy.
+    A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having
+    tested anything. A fault that the cluster should tolerate keeps its length, because the remedy is precisely a
+    timeout longer than that fault.
     """
     failure = first.failure
     if failure.tolerated:
@@ -159,10 +168,10 @@ def _stretched(drill: DrillSpec, factor: float) -> DrillSpec:
 
 
 def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s: float) -> Experiment:
-    """Return the experiment.
+    """Return the experiment for a failure, with an outage limit that is derived from ``allowed_s``.
 
-    The cluster must recover while the faults last, even if its settings intend to wait for the repair. Only brief
-    faults are healed on time, and allowed_s then counts from the last healing.
+    Normally the faults stay active, and the cluster must recover despite them, even if it is configured to wait for
+    a repair. Only brief faults are healed at fixed times, and ``allowed_s`` then counts from the last healing.
     """
     drill, is_held = failure.drill, not _is_brief(failure)
     stated_s = float(drill.checks.get("outage_s") or 0.0)
@@ -180,7 +189,7 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
 
 
 def _is_brief(failure: FailureMode) -> bool:
-    """Return whether its faults are healed on time, so that only the recovery after them is judged."""
+    """Return whether a failure's faults are healed at fixed times, so that only the recovery after them is judged."""
     faults = [entry.fault for entry in failure.drill.timeline]
     is_sequence = sum(fault in LOSSES for fault in faults) > 1
     return failure.is_brief or failure.origin == "simulation" or is_sequence or not BRIEF.isdisjoint(faults)

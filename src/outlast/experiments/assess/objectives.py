@@ -10,12 +10,15 @@ from outlast.history.assessment import RecoveryObjectives
 from outlast.units import parse_duration_s
 
 BUDGET_S: Final = 600.0
-"""The default time limit of an assessment."""
+"""The default time limit of an assessment, in seconds."""
 _WRITES: Final = re.compile(r"(\d{1,18})\s*(?:writes?)?")
 
 
 def read_objectives(rto_s: float | None, rpo: str | int | None) -> RecoveryObjectives:
-    """Return the objectives. A bare number in rpo counts writes, and a time needs its unit. Raises ConfigError."""
+    """Parse the objectives.
+
+    In ``rpo``, a bare number counts writes, and a duration needs a unit. Raises ConfigError.
+    """
     if rpo is None:
         return RecoveryObjectives(rto_s=rto_s)
     text = str(rpo).strip()
@@ -37,7 +40,7 @@ def read_objectives(rto_s: float | None, rpo: str | int | None) -> RecoveryObjec
 
 
 def is_within_rpo(objectives: RecoveryObjectives, lost: int, window_s: float | None) -> bool:
-    """Return whether the user accepts the loss of so many writes, which were acknowledged within window_s."""
+    """Return whether the RPO allows the loss of ``lost`` writes that were acknowledged over ``window_s`` seconds."""
     if objectives.rpo_s is not None and window_s is not None:
         return window_s <= objectives.rpo_s
     return lost <= (objectives.rpo_writes or 0)

@@ -1,4 +1,4 @@
-"""What one real run shows: its findings, what it rules out, or why it proves nothing."""
+"""Interprets the report of one real run: what it found, what it ruled out, or why it is inconclusive."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from outlast.report._connections import downtime_s, is_about_connections
 from outlast.report._lab_differences import lab_differences_in
 
 DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
-"""Findings that no overload and no spoiled fault can excuse."""
+"""The kinds of finding that count even if the machine was overloaded or a fault did not work as planned."""
 
 _BY_SYMPTOM: Final[Mapping[str | None, FindingKind]] = {
     "lost-writes": FindingKind.LOST_WRITES,
@@ -34,19 +34,19 @@ _BY_SYMPTOM: Final[Mapping[str | None, FindingKind]] = {
     "failover": FindingKind.NEEDLESS_FAILOVER,
 }
 _BY_DESIGN: Final = frozenset({"async", "synchronous_commit-off", "unflushed"})
-"""The causes of a lost write that the configuration allows."""
+"""The causes of lost writes that follow from a deliberate configuration choice, such as asynchronous replication."""
 _OF_THE_EXPERIMENT: Final = ("fault_effects", "as_planned")
 
 
 @dataclass(frozen=True, slots=True)
 class Sighting:
-    """A finding in one run.
+    """One occurrence of a finding, in one run.
 
     Attributes:
-        rules: The names of its causes.
-        advice: What the cause's rule says helps.
+        rules: The names of the root-cause rules and data-loss causes that explain the finding.
+        advice: The remedy that the root-cause rule suggests.
         moves: The direction in which that advice moves each setting.
-        step: Where the failover stopped or took longest, if no rule names a cause.
+        step: The step at which the failover stopped or took longest, if no rule identifies a cause.
     """
 
     summary: str
@@ -60,16 +60,17 @@ class Sighting:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunOutcome:
-    """One run of an experiment.
+    """The result of one run of an experiment.
 
     Attributes:
-        found: Its findings. One that follows from another, as an outage does from a missing failover, is left out.
-        open_kinds: The kinds that it neither shows nor rules out.
-        gap: Why a check has no verdict; "" if all have one.
-        is_refused: Whether another attempt would be refused as well.
-        is_cluster_error: Whether it ended without a report because of the cluster, as when that does not start.
-        is_program_error: Whether it ended before its fault, because the user's program did not get to work.
-        is_inapplicable: Whether its failure cannot happen to the user's program, so that a pass does not need it.
+        found: The findings by kind. A finding that merely follows from another is omitted, such as the outage after
+            a missing failover.
+        open_kinds: The kinds of finding that the run neither shows nor rules out.
+        gap: The reason why the run is inconclusive, in whole or in part, or "" if it is conclusive.
+        is_refused: Whether the drill could not be run as requested, so that a retry is pointless.
+        is_cluster_error: Whether a cluster error, such as a failed start, ended the run without a report.
+        is_program_error: Whether the run was aborted because the user's program did not start working.
+        is_inapplicable: Whether the failure cannot happen to the user's program, and so is not required for a pass.
         has_other_failure: Whether a check failed that belongs to no kind of finding.
         is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
         by_design: Whether the configuration allows that loss.
@@ -80,8 +81,8 @@ class RunOutcome:
         error: The whole message and hint of a run that ended without a report. It quotes the programs' logs.
         archiver_error: Why archive_command kept failing in the lab, or "".
         already_broken: A message for each kind of feature that did not work even before the faults.
-        on_reused_lab: Whether an earlier failure had used its lab.
-        differences: How its lab differed from the user's files. Some depend on the machine that ran it.
+        on_reused_lab: Whether the run reused the lab of an earlier failure.
+        differences: How the lab differed from the user's files. Some differences depend on the machine.
     """
 
     seed: int
@@ -115,16 +116,21 @@ class RunOutcome:
 
     @property
     def is_evidence(self) -> bool:
-        """Whether it shows or rules out anything."""
+        """Whether the run shows or rules out at least one kind of finding."""
         return self.open_kinds != frozenset(FindingKind)
 
 
 def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: FindingKind | None) -> RunOutcome:
-    """Return what a run shows. suspected: what the simulation saw in this drill."""
+    """Interpret the result of a run.
+
+    Args:
+        suspected: The kind of finding that the simulation predicted for this drill, if any.
+    """
     report = end.document
     if "error" in report:
         return _without_report(end, seed)
-    # The assessment weighs the lab's differences once, in its own verdict.
+    # Ignore the check for differences between the lab and the user's files. The assessment's own verdict accounts
+    # for those.
     checks = [
         _after_healing.rejudged(check, report, experiment)
         for check in report["checks"]
@@ -145,7 +151,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
             blamed.setdefault(kind, check)
     unsettled = {_kind(check, report, experiment, suspected) for check in undecided}
     if blamed.keys() & {FindingKind.NO_FAILOVER, FindingKind.TWO_WRITERS} and not _recovered_unaided(report):
-        # The outage is then just the time until Outlast healed the fault.
+        # The outage lasted only until Outlast healed the fault, so it does not measure the recovery time.
         blamed.pop(FindingKind.SLOW_RECOVERY, None)
         unsettled.add(FindingKind.SLOW_RECOVERY)
     other = [check for kind, check in failed if kind is None]
@@ -200,7 +206,10 @@ def _spoiling(undecided: list[Document], checks: list[Document]) -> list[Documen
 
 
 def _is_plain_loss(checks: list[Document], report: Document) -> bool:
-    """Whether failed checks show nothing but the writes that the cluster lost. A restored backup lacks those too."""
+    """Return whether the failed checks show only lost writes, and no other damage to the data.
+
+    Another check, such as that of a restored backup, may miss the same writes, and does not count as other damage.
+    """
     if not checks or not report["acked_lost"]:
         return False
     others = [check for check in checks if check["name"] != "lost_writes"]
@@ -244,7 +253,8 @@ def _kind(
     name = check["name"]
     if name == "leader_changes" and check["limit"]:
         return FindingKind.NO_FAILOVER
-    if name == "fault_effects":  # it fails when the manager accepts a switchover and never finishes it
+    # This check fails when the manager accepts a switchover and never finishes it.
+    if name == "fault_effects":
         return FindingKind.NO_FAILOVER
     if name == STILL_WORKS:
         return FindingKind.FEATURE_LOST
@@ -287,7 +297,11 @@ def _disturbed_primary(report: Document) -> bool:
 
 
 def _recovered_unaided(report: Document) -> bool:
-    """A proxy can move the clients to the new primary while the old one still accepts writes."""
+    """Return whether the longest outage ended before the first fault was healed. False if no fault was healed.
+
+    This is possible even in a split brain: a proxy can move the clients to the new primary while the old primary
+    still accepts writes.
+    """
     healed_s = min(
         (fault["healed_s"] for fault in report["faults"] if fault["healed_s"] is not None), default=0
     )

@@ -47,7 +47,12 @@ _ONLY_ON_REUSED_LAB: Final = (
 
 
 def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pass", "fail", "unknown"]:
-    """Return the verdict. is_partial: a failure of the list, or a decisive part of the user's files, was not tested."""
+    """Return the assessment's verdict.
+
+    Args:
+        is_partial: Whether testing was incomplete, for example because a standard failure could not run or the lab
+            differs decisively from the user's files. The verdict then cannot be ``pass``.
+    """
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
     is_covered = any(map(_evidence, listed(cases))) and all(case._is_settled for case in listed(cases))
@@ -55,10 +60,11 @@ def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pa
 
 
 def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
-    """Return the confirmed findings, the most severe first, and then one suspect of each kind that is not confirmed."""
+    """Return the confirmed findings, followed by one entry for each kind of unconfirmed simulation finding."""
     is_harmless, left = _does_no_harm(cases), _causes_left(cases)
     advice = ReportAdvice()
-    _recommended(cases, advice)  # its instructions come first
+    # Register the recommended change first, so that its settings take precedence over other advice.
+    _recommended(cases, advice)
     confirmed = [_confirmed(group, left, advice, is_harmless=is_harmless) for group in grouped(cases)]
     suspects: dict[FindingKind, list[FailureCase]] = {}
     for case in cases:
@@ -180,7 +186,7 @@ def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> As
 
 
 def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
-    """Return one change for all findings. It is verified if the whole list passed with it."""
+    """Return one change for all findings, or None. The change is verified if every standard failure passed with it."""
     return _recommended(cases, ReportAdvice())
 
 
@@ -197,7 +203,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     experiment, trial = case.experiment, case.first
     worst = max(runs, key=lambda run: (run.acked_lost or 0, len(run.found)))
     losses = trial.showing(FindingKind.LOST_WRITES)
-    # An outage that overload may have prolonged is shown only if there is no other.
+    # Prefer the outages of conclusive runs, because overload may have prolonged the others.
     timed = [run for run in runs if not run.gap] or runs
     outage_s = max((run.outage_s for run in timed if run.outage_s is not None), default=None)
     row = TestedFailure(
@@ -278,7 +284,7 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 
 
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
+    """Yield a warning if data loss was accepted as within the RPO, because production's load may be much heavier."""
     losses = [
         finding for case in cases for finding in case.findings() if finding.kind is FindingKind.LOST_WRITES
     ]
@@ -292,7 +298,7 @@ def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
 
 
 def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRemedy | None:
-    """Return the change, unless it has helped with nothing."""
+    """Return the latest proposed change with its test results, or None if there is none or it fixed nothing."""
     if not (rounds := rounds_of(cases)):
         return None
     last, before = rounds[-1], listed(cases)
@@ -335,7 +341,7 @@ def _success(after: Sequence[FailureCase]) -> str:
 
 
 def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
-    """Return whether the whole list has run with the change, and shows nothing that it did not show before."""
+    """Return whether every standard failure has run with the proposed change, and no new finding has appeared."""
     if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0]._selection.is_shortened:
         return False
     before = {case.experiment.drill.name: case for case in listed(cases)}
@@ -350,13 +356,16 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
 
 
 def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
-    """Return the known causes that remain with the change. A failure that they spared was lucky."""
+    """Return the kind and causes of each finding that remains with the proposed change.
+
+    A failure that passed with the change, although its cause remains elsewhere, passed only by luck.
+    """
     left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
     return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}
 
 
 def _public(settings: Settings) -> dict[str, object]:
-    """Return the settings that ``--set`` takes."""
+    """Return the settings without the internal ``REVIEW_KEY``, which ``--set`` does not accept."""
     return {key: value for key, value in settings.items() if key != REVIEW_KEY}
 
 
@@ -368,14 +377,14 @@ def _lost_recovery(before: Sequence[FailureCase], last: FixRound) -> Iterator[st
 
 
 def _remaining(findings: Sequence[Confirmed], advice: ReportAdvice) -> Iterator[str]:
-    """Yield one failure for each kind of finding. The table has the others."""
+    """Yield a message, and any advice, for the first finding of each kind. The report's table lists the others."""
     for finding in {finding.kind: finding for finding in reversed(findings)}.values():
         yield f"It still fails ({finding.case.experiment.title}): {finding.worst.found[finding.kind].summary}"
         yield from filter(None, [advice.without_remedy(finding)])
 
 
 def differences_of(known: Sequence[LabDifference], runs: Sequence[RunOutcome]) -> tuple[LabDifference, ...]:
-    """Return the cluster's differences, and those that only its labs could find, such as another version."""
+    """Return the known differences from the user's files, plus those that the runs found, such as another version."""
     texts = {(difference.yours, difference.lab) for difference in known}
     found = (
         difference

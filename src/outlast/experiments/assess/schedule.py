@@ -23,13 +23,16 @@ from outlast.run._shared_lab import may_hand_on_lab, needs_first_primary
 
 SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
 OVERHEAD_S: Final = 12.0
-"""The usual time that a run takes besides its load: start, bring-up, final read and removal."""
+"""The typical seconds that a run takes besides its workload: startup, the final read and removing the lab."""
 RUNS_MAX: Final = 3
-"""How often a drill is run to see how often it fails."""
+"""The number of times that a drill with a severe finding is run, to estimate how often it fails."""
 
 
 class _SharingStage(IntEnum):
-    """The order in which each failure can use the lab of an earlier one. A core is free once no more labs start."""
+    """Categories of failures, in the running order that lets the most failures reuse an earlier failure's lab.
+
+    CPU-bound failures come late, because a core becomes free once no more labs are starting.
+    """
 
     NEEDS_FIRST_PRIMARY = auto()
     HARMLESS = auto()
@@ -39,23 +42,30 @@ class _SharingStage(IntEnum):
 
 
 class Estimates:
-    """How long runs take, corrected by those that have ended on this machine."""
+    """Estimates how long runs take, and refines the estimate with each run that finishes on this machine."""
 
     def __init__(self, overhead_s: float = OVERHEAD_S) -> None:
         self._overheads_s = [overhead_s]
 
     def of(self, experiment: Experiment) -> float:
-        """Return the expected seconds of a run."""
+        """Return the expected duration of a run, in seconds."""
         return experiment.load_s + fmean(self._overheads_s)
 
     def learn(self, experiment: Experiment, took_s: float) -> None:
-        """Note a run that had a verdict. One that waited for a recovery that never came counts only in part."""
+        """Record the duration of a run.
+
+        The overhead is capped, because a run may have waited in vain for a recovery.
+        """
         self._overheads_s.append(min(max(0.0, took_s - experiment.load_s), 5 * OVERHEAD_S))
 
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """A run that is wanted. is_extra: the assessment is complete without it."""
+    """A request to run a trial.
+
+    Attributes:
+        is_extra: Whether the run is optional, so that the assessment is complete without it.
+    """
 
     trial: Trial
     is_extra: bool = False
@@ -64,20 +74,22 @@ class Wish:
 def next_trial(
     cases: Sequence[FailureCase], estimates: Estimates, left_s: float, places: int
 ) -> Trial | None:
-    """Return the trial to run now; None if none is wanted that fits into left_s."""
+    """Return the trial to run next, or None if no pending trial fits into ``left_s``."""
     trials = (wish.trial for wish in wishes(cases) if not wish.trial.is_running)
     trial = next(
         (trial for trial in trials if (trial._took_s or estimates.of(trial.experiment)) <= left_s), None
     )
-    if trial is None or places == 1 or trial.experiment._program:  # a program's runs share no lab
+    # Runs of the user's program share no lab, so reordering them would gain nothing.
+    if trial is None or places == 1 or trial.experiment._program:
         return trial
     return _for_throughput(trial, cases, estimates, left_s)
 
 
 def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
-    """Reorder the standard failures while all would easily fit two at a time.
+    """Return the standard failure to run instead of ``trial``, in the order that finishes all of them soonest.
 
-    The second to start is the shortest, for an early result.
+    The order changes only if the queued failures would easily fit into ``left_s`` when run two at a time. The
+    second run to start is a short one, to give the user an early result.
     """
     standard = [case.first for case in listed(cases)]
     queued = [first for first in standard if not first.outcomes and not first.is_running]
@@ -94,7 +106,7 @@ def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estim
 
 
 def _quickest_order(experiment: Experiment) -> tuple[_SharingStage, float]:
-    """Within a stage the longest failures come first, so that no long wait is left for the end."""
+    """Return a sort key: by sharing stage, and then longest first, so that no long run is left for the end."""
     return _stage(experiment), -experiment.load_s
 
 
@@ -110,7 +122,7 @@ def _stage(experiment: Experiment) -> _SharingStage:
 
 
 def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
-    """Yield every run that is wanted now, the most valuable first. It may be running, and may come more than once."""
+    """Yield the runs that are needed now, the most valuable first. A trial may be running already, or appear twice."""
     before = listed(cases)
     place = before[0].experiment._place if before else None
     rounds = rounds_of(cases) if place is None or place.tries_fixes else []
@@ -119,13 +131,14 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
         return
     yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
     if (rounds and (required or verifying)) or cannot_start(before):
-        return  # a further finding needs the machine for another round
+        return  # Start no optional runs yet: a new finding would need the machine for another fix round.
     if place is not None or any(case.experiment._program for case in before):
-        return  # it runs only what the verdict needs
+        return  # Outside labs, and for the user's program, run only what the verdict needs.
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))
     yield from _extra(_remedies(group for group in groups if group[0].is_accepted))
-    # A suspect decides nothing, so only lost writes and split brain are worth a lab.
+    # Drills from the simulation do not affect the verdict, so run only those that predict lost writes or split
+    # brain.
     yield from _extra(_untried(case for case in cases if case.first.suspected in DATA_KINDS))
 
 
@@ -136,7 +149,10 @@ def _unjudged(cases: Sequence[FailureCase]) -> Iterator[Wish]:
 
 
 def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wish]:
-    """Yield the whole list with the change. What is new or has failed comes first, since it may need another round."""
+    """Yield the runs that test the proposed change against every standard failure.
+
+    Failures that are new or had findings come first, because they are the most likely to require another round.
+    """
     last.begin(before)
     survived = {case.experiment.drill.name: case.experiment.title for case in before if not case.findings()}
     after = sorted(

@@ -1,4 +1,4 @@
-"""The simulation's part of an assessment: drills that it proposes, and what it could not cover."""
+"""Runs an assessment's simulation, which proposes "suspects": drills that may also break the real cluster."""
 
 from __future__ import annotations
 
@@ -21,11 +21,14 @@ from outlast.systems.registry import system
 
 WHAT: Final = "Further faults in a simulation"
 SECONDS_MIN: Final = 4.0
-"""A shorter search would only start its processes."""
+"""The shortest useful search, in seconds. A shorter search would spend all its time starting processes."""
 OVERRUN: Final = 1.25
-"""A search that has not ended by itself after this multiple of its time is stopped."""
+"""The multiple of its allotted time after which a search is cancelled."""
 PER_KIND_MAX: Final = 1
-"""A real run takes a minute, and the verdict is known by then."""
+"""The maximum number of proposed drills for each kind of finding.
+
+It is low because each real run takes about a minute, and the verdict is already known by then.
+"""
 
 
 @dataclass(slots=True)
@@ -40,7 +43,7 @@ class Proposals:
 
 
 def obstacle(spec: ClusterSpec, seconds: float) -> str | None:
-    """Return why a cluster is not simulated in so many seconds, or None."""
+    """Return the reason why a cluster cannot be simulated within ``seconds``, or None if it can."""
     too_short = "the time budget is too short for a simulation" if seconds < SECONDS_MIN else None
     return system(spec.system).simulation_obstacle(spec) or too_short
 
@@ -52,9 +55,9 @@ async def propose(
     seconds: float,
     seed: int,
 ) -> Proposals:
-    """Search for so many seconds, and return the suspects that no standard failure covers.
+    """Search a simulated cluster for ``seconds``, and propose the failing drills that no standard failure covers.
 
-    A simulation that fails is reported among the warnings. It never stops an assessment.
+    If the simulation itself fails, that is reported as a warning or an untested item, and the assessment continues.
     """
     proposals = Proposals()
     try:
@@ -65,7 +68,7 @@ async def propose(
         async with asyncio.timeout(seconds * OVERRUN):
             await search.run(SearchLimits(seconds=seconds))
     except TimeoutError:
-        pass  # what it has found so far is still valid
+        pass  # the results so far are still valid
     except OutlastError as error:
         proposals.not_tested.append(UntestedItem(WHAT, f"the simulation failed: {error.message}"))
     found = search.result()
@@ -88,7 +91,7 @@ async def propose(
         if steps(suspect.drill) in covered or kept.get(suspect.kind, 0) >= PER_KIND_MAX:
             continue
         kept[suspect.kind] = kept.get(suspect.kind, 0) + 1
-        # Its title begins with what the simulation saw, which a real run has yet to show.
+        # Remove the title's heading, such as "Data loss", because no real run has confirmed that finding yet.
         title = suspect.drill.title.removeprefix(f"{HEADINGS[suspect.kind]}: ")
         drill = replace(suspect.drill, title=title, description="Proposed by a simulation.")
         suspicion = Suspicion(suspect.kind, suspect.run.events[:EVENTS_MAX])

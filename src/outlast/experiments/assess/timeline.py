@@ -46,7 +46,7 @@ def _faults(report: Document) -> Iterator[TimelineEvent]:
 
 
 def _roles(report: Document) -> Iterator[TimelineEvent]:
-    """Yield each server's changes of role. A standby that restarts on its way back is shown once."""
+    """Yield each server's changes of role. If a standby is unreachable and returns as a standby, that is omitted."""
     roles: dict[str, str] = {}
     changes = [change for change in report["transitions"] if change["source"] == "node"]
     answered: dict[str, str] = {}

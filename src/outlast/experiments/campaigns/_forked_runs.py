@@ -1,4 +1,4 @@
-"""Runs commands in forks of one process that has imported Outlast already (``cli/_fork_server.py``)."""
+"""Runs commands in forks of a server process that has already imported Outlast (see ``cli/_fork_server.py``)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ from outlast.timeout_scaling import scaled
 
 
 class ForkServer:
-    """A process that forks runs. It starts to preload the given systems at once. Call ``close`` after the last run."""
+    """A server process that forks a child for each run. Call ``close`` after the last run.
+
+    The server starts importing the given systems' plugins as soon as it is created.
+    """
 
     def __init__(self, systems: Sequence[str]) -> None:
         self._requests, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -46,12 +49,16 @@ class ForkServer:
         self._process.wait()
 
     def fork(self, folder: Path) -> ForkedProcess:
-        """Return a new process that stores its runs in a directory. It must be given a command."""
+        """Fork a process that stores its runs in ``folder``. The caller must then call the process's ``run``."""
         return ForkedProcess(self._requests, folder)
 
 
 class ForkedProcess:
-    """Runs one command. If it keeps that command's lab, it waits for another, or for ``stop``."""
+    """A child of the fork server that runs commands.
+
+    The child exits after a command, unless it keeps that command's lab. It then waits for another command or
+    ``stop``.
+    """
 
     def __init__(self, server: socket.socket, folder: Path) -> None:
         self.folder = folder
@@ -64,7 +71,8 @@ class ForkedProcess:
         self._status, status = socket.socketpair(type=socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
         self._opened.enter_context(self._commands)
         self._opened.enter_context(self._status)
-        with commands, status, contextlib.suppress(ConnectionError):  # reported later as a missing status
+        # If the server has died, `run` reports that later, when no exit status arrives.
+        with commands, status, contextlib.suppress(ConnectionError):
             streams = [stream.fileno() for stream in (commands, self._out, self._errors, status)]
             socket.send_fds(server, [os.fsencode(folder)], streams)
         self._pid = asyncio.create_task(self._number())
@@ -74,13 +82,15 @@ class ForkedProcess:
         """Run a command as ``Executor.run`` does. Raises UnavailableError if the server has died.
 
         Args:
-            shared: The file of a ``StartCopy``. Without one, a drill gets a new lab of its own, and removes it.
+            shared: The file that holds a ``StartCopy``, the saved copy from which labs start. If this is None, the
+                drill gets a new lab and removes it afterwards.
         """
         loop, is_reused = asyncio.get_running_loop(), self.has_lab
         self.has_lab = False
         copy = None if shared is None else f"/proc/{os.getpid()}/fd/{shared.fileno()}"
         try:
-            with contextlib.suppress(ConnectionError):  # the exit status tells why
+            # If the child has died, its exit status gives the reason.
+            with contextlib.suppress(ConnectionError):
                 await loop.sock_sendall(self._commands, json.dumps([words, copy]).encode())
                 answer = await loop.sock_recv(self._commands, 16)
                 self.has_lab, self.has_other_primary = bool(answer), answer == b"failed over"
@@ -117,7 +127,10 @@ class ForkedProcess:
 
 
 def _taken(file: IO[bytes]) -> bytes:
-    """Return what a command has written, and empty the file for the next. The process shares its position."""
+    """Return a command's output, and empty the file for the next command.
+
+    The child process shares the file offset, so rewinding the file here also rewinds it for the child.
+    """
     descriptor = file.fileno()
     content = os.pread(descriptor, os.fstat(descriptor).st_size, 0)
     os.ftruncate(descriptor, 0)
@@ -126,7 +139,7 @@ def _taken(file: IO[bytes]) -> bytes:
 
 
 def _moved(end: RunEnd) -> RunEnd:
-    """Give a stored run a directory of its own, because the lab's next run must be alone in the present one."""
+    """Move a stored run to a new directory. The lab's next run must be the only run in the current directory."""
     store = Path(end.document["store"])
     place = store.parent.with_name(secrets.token_hex(4))
     place.mkdir(mode=0o700)

@@ -68,7 +68,7 @@ class _Run:
 
 @runtime_checkable
 class RunsCells(Protocol):
-    """An executor that knows the campaign's cells, and so needs no command line."""
+    """An executor that runs a campaign's cell directly from its settings, without a command line."""
 
     places: int
 

@@ -38,7 +38,7 @@ FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)
 HOLD_S: Final = (3.0, 7.0)
 TAIL_SHARE: Final = 0.4
-"""No wave starts in this final fraction of the drill. That period is capped at ``TAIL_S``."""
+"""The final fraction of the drill in which no wave starts. That period is capped at ``TAIL_S``."""
 
 TAIL_S: Final = 30.0
 SECOND_AFTER_S: Final = 1.0
@@ -46,9 +46,9 @@ RANDOM_NODE: Final = "random-node"
 """A placeholder target that is replaced by a random node from the cluster file when the timeline is generated."""
 
 STANDING: Final = "one-standby"
-"""The target of a second fault if the first took down a symbolic target, whose node is not known in advance.
+"""The target of a wave's second fault if the first fault took down a symbolic target, such as ``primary``.
 
-It resolves to a node that is still up.
+The node that is down is not known in advance, and this target resolves to a node that is still up.
 """
 
 FAILOVER_S: Final = {"fast": 25.0, "default": 45.0}
@@ -177,7 +177,7 @@ def _known(scenario: str, choice: Choice) -> None:
 
 
 def own_workload(cluster: ClusterSpec) -> str:
-    """Return the workload for a system when the user names none. Raises UnavailableError if it has none."""
+    """Return the system's default workload. Raises UnavailableError if the system has none."""
     if name := system(cluster.system).workload:
         return name
     for name in WORKLOADS:

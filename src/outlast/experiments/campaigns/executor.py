@@ -135,7 +135,10 @@ class LocalExecutor:
 async def start_outlast(
     arguments: Sequence[str], folder: Path, stdin: int, stderr: int | IO[bytes]
 ) -> asyncio.subprocess.Process:
-    """Start ``python -m ARGUMENTS``, which stores its runs in folder and gets SIGTERM when this process ends."""
+    """Start ``python -m ARGUMENTS``.
+
+    The child stores its runs in ``folder``, and gets SIGTERM when this process ends.
+    """
     return await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", *arguments),
         stdin=stdin,

@@ -196,7 +196,8 @@ async def run_matrix(
         for source in plan.systems
         for profile in (plan.profiles[:1] if source.startswith(LAB) else plan.profiles)
     ]
-    for name in plan.drills:  # a target that no system has is a mistake, not a limit of the systems
+    # If no system has a drill's target, report a mistake instead of skipping every cell.
+    for name in plan.drills:
         _check_some([cell for cell in cells if cell.name == name], check_targets)
     _check_some(cells, check_fast_forward)
     matrix = _Matrix(plan, cells, request, shown)

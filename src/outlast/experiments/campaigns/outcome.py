@@ -53,7 +53,10 @@ class RunEnd:
 
 
 def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> CampaignRun:
-    """Return the row of a run's last attempt. The other arguments are those of a CampaignRun."""
+    """Return the table row for a run, given its last attempt ``end``.
+
+    The other arguments are ``CampaignRun`` fields.
+    """
     document = end.document
     if "error" in document:
         verdict = SKIPPED if end.code == REFUSED else "invalid"

@@ -34,7 +34,7 @@ from outlast.workloads import WORKLOADS
 
 SUSPECTS: Final = 2
 UNREPLICATED_S: Final = 1.0
-"""A fault that comes up to this long after a write can still cause the write to be lost."""
+"""The replication lag to allow for, in seconds: a fault this long after a write can still cause its loss."""
 RATE_MIN: Final = 20.0
 NARROWER: Final = {
     "all": "majority",
@@ -175,7 +175,7 @@ def _fewer_nodes(case: Reproducer) -> Reproducer:
 
 
 Reduction = Callable[[Reproducer], Reproducer]
-"""Returns a smaller reproducer, or an equal one if it cannot be reduced in this way."""
+"""A function that returns a smaller reproducer, or an equal one if this reduction does not apply."""
 
 
 def _of_entry(place: int, change: Callable[[TimelineEntry], TimelineEntry]) -> Reduction:

@@ -26,12 +26,11 @@ def knob_of(spec: ClusterSpec) -> Knob:
 def timings_within(
     rto_s: float, cluster: Callable[[Sequence[str]], ClusterSpec], fixed: Sequence[str] = ()
 ) -> list[Timing]:
-    """Return the shortest valid timing, and the longest one whose modelled downtime is within ``rto_s``.
+    """Return the shortest valid set of timeouts, and the longest set whose modelled downtime is within ``rto_s``.
 
     Args:
-        cluster: Returns the cluster's spec with a timing applied.
-        fixed: Settings that must not be varied. If they include the main timeout, only that timing is
-            returned.
+        cluster: Returns the cluster's spec with the given timeout settings applied.
+        fixed: Settings that must not be varied. If they include the main timeout, only that setting is returned.
 
     Raises:
         UnavailableError: The system has no manager to tune.

@@ -1,7 +1,8 @@
 """Measures which disturbances a manager's timeouts tolerate without a failover, and how long a real outage lasts.
 
-Longer timeouts tolerate more and make every outage longer. For each kind of disturbance the boundary is found by
-bisection, with one run for each step. The outage is that of a run in which the primary loses power.
+Longer timeouts tolerate more and make every outage longer. For each kind of disturbance, such as a stall or packet
+loss, the largest tolerated amount is found by bisection, with one run for each step. The outage is measured in a
+run in which the primary loses power.
 """
 
 from __future__ import annotations
@@ -24,16 +25,16 @@ FAULT_AT_S: Final = 3.0
 AFTER_S: Final = 10.0
 """How long a run continues after a disturbance. A failover that the disturbance triggered has finished by then."""
 RECOVERY_S: Final = 5.0
-"""The recovery time is short, because ``tune`` does not test whether the old primary rejoins."""
+"""The seconds that a drill allows for recovery. This is short, because ``tune`` does not test rejoining."""
 UNNOTICED_S: Final = 1.5
 """The longest gap in writes that is tolerated during a DCS outage.
 
 Writes do not go through the DCS, so a longer gap means that the primary stepped down.
 """
 SILENCES: Final = ("stall", "partition")
-"""The disturbances to which the bounds in ``Knob.rule_s`` apply."""
+"""The disturbances that make the primary completely unresponsive. The bounds in ``Knob.rule_s`` apply to these."""
 REACH: Final = 4
-"""The search for a boundary stops at this multiple of the largest requested or expected amount."""
+"""The search for the tolerated amount stops at this multiple of the largest requested or expected amount."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +69,7 @@ class Boundary:
 
     Attributes:
         forgiven: The largest amount that was tolerated.
-        too_much: The smallest amount that was not tolerated, or None if every amount that was tried was.
+        too_much: The smallest amount that was not tolerated, or None if all tested amounts were tolerated.
     """
 
     forgiven: float
@@ -77,13 +78,14 @@ class Boundary:
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """The measurements for one timing.
+    """The measured behaviour of a cluster with one set of timeout settings.
 
     Attributes:
-        forgives: The boundary for each disturbance.
-        rule_s: The documented bounds on a tolerated stall. See ``Knob.rule_s``.
-        outage_s: The downtime after the primary lost power, or None if there was no failover or writes did
-            not resume.
+        forgives: For each kind of disturbance, such as "stall", how much the cluster tolerated without a failover.
+        rule_s: The stall lengths that the manager's documentation says are tolerated always, and at most. See
+            ``Knob.rule_s``.
+        outage_s: The downtime after the primary lost power, or None if there was no failover or writes did not
+            resume.
         runs: The number of runs that the measurements took.
     """
 
@@ -104,7 +106,7 @@ class Tolerance:
         )
 
     def shortfalls(self, rto_s: float, wanted: Mapping[str, float]) -> list[str]:
-        """Return the names of the objectives that it misses."""
+        """Return the names of the objectives that these timeout settings miss."""
         late = self.outage_s is None or self.outage_s > rto_s
         return ["rto"] * late + [name for name, amount in wanted.items() if self.reliably(name) < amount]
 
@@ -148,11 +150,11 @@ def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
 
 
 class Tuner:
-    """Measures the tolerance and the downtime of a cluster with different timings.
+    """Measures the tolerance to disturbances, and the downtime, of a cluster with different timeout settings.
 
     Args:
         folder: The directory for the generated drill files.
-        within_s: The precision with which to find a boundary that is a duration.
+        within_s: The precision with which to find the longest tolerated duration of a disturbance.
     """
 
     def __init__(
@@ -166,7 +168,7 @@ class Tuner:
         self._say = say
 
     async def measure(self, timing: Timing, spec: ClusterSpec, wanted: Mapping[str, float]) -> Tolerance:
-        """Measure a timing's downtime, and its tolerance of stalls and of each disturbance in ``wanted``.
+        """Measure the downtime with ``timing``, and the tolerance of stalls and of each disturbance in ``wanted``.
 
         Each disturbance takes about five runs. Raises ClusterError if a run is inconclusive.
 
@@ -192,7 +194,8 @@ class Tuner:
             within = self._within_s if kind.unit == "s" else wanted[name] / 2
             return await boundary(guesses, within, min(kind.most, REACH * max(guesses)), fails)
 
-        # Without a heal, the host stays off until the clients recover, so its return cannot meet the RTO.
+        # Give no heal time, so that the host stays off until the clients recover. Only a failover, and not the
+        # host's return, can then end the outage.
         power_off = TimelineEntry(at_s=FAULT_AT_S, fault="host_power_off", on="primary")
         after_s = knob_of(spec).model(spec).outage_s + AFTER_S
         changes, outage_s = await self._run(spec, power_off, after_s, changes=1)
@@ -241,7 +244,7 @@ class Tuner:
 
 
 def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
-    """Return the timings that are not dominated: no other is as good in every respect and better in one."""
+    """Return the measurements that are not dominated: no other is as good in every respect and better in one."""
     merits = [
         (tolerance, (-tolerance.outage_s, *(limit.forgiven for limit in tolerance.forgives.values())))
         for tolerance in measured
@@ -255,6 +258,6 @@ def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
 
 
 def recommended(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> Tolerance | None:
-    """Return the timing that tolerates the longest stalls among those that meet all objectives, or None."""
+    """Among the settings that meet all objectives, return those that tolerate the longest stalls, or None."""
     fitting = [tolerance for tolerance in pareto_front(measured) if not tolerance.shortfalls(rto_s, wanted)]
     return max(fitting, key=lambda tolerance: tolerance.forgives["stall"].forgiven, default=None)

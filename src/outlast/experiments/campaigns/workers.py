@@ -38,10 +38,11 @@ class _WorkerProcess:
     """One worker process.
 
     Args:
-        folder: The directory in which it stores runs. Its lab cannot write anywhere else.
+        folder: The directory in which the worker stores runs. The worker's lab cannot write anywhere else.
 
     Attributes:
-        drill: The arguments, without the seed, of the run whose lab it has kept, or None if it has no lab.
+        drill: The command-line arguments, without the seed, of the run whose lab the worker has kept. None if it
+            has no lab.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, folder: Path, errors: IO[bytes]) -> None:

@@ -61,7 +61,7 @@ class ScenarioError:
 
 @dataclass(slots=True)
 class ShapeTally:
-    """Counts the findings that have the same shape. ``first`` is the one with the lowest seed."""
+    """A count of the findings that have the same ``ScenarioShape``. ``first`` is the finding with the lowest seed."""
 
     shape: ScenarioShape
     first: SimulatedFinding
@@ -131,7 +131,7 @@ class _BatchWorker:
         )
 
     def explore(self, seed: int) -> None:
-        """Run the scenario of a seed, and count each of its findings under the shape that it reduces to."""
+        """Run the scenario of a seed, shrink each of its findings, and count the finding under its shrunk shape."""
         space, scenario = self._space, self._space.draw(seed)
         self.result.scenarios += 1
         with self._until_error():

@@ -37,7 +37,8 @@ _MEANINGS: Final = {
             "process_pause (manager)": "the cluster manager on {on} hangs{time}",
         },
         "server down": {
-            # These two omit the duration, because the manager may restart the server before the heal.
+            # The clauses for kill and stop omit the duration, because the manager may restart the server before the
+            # fault is healed.
             "process_kill (server)": "the database on {on} crashes",
             "process_stop (server)": "the database on {on} is shut down",
             "process_pause (server)": "the database on {on} hangs{time}",
@@ -80,7 +81,7 @@ def step_effect(space: ScenarioSpace, step: ScenarioStep, *, broad: bool) -> tup
     role = space.role(step)
     effect = _MEANINGS[step.label].effect if step.label in _MEANINGS else step.label
     if role == PRIMARY and step.label == _ISOLATE:
-        effect = "isolated"  # unlike a dead primary, it still takes writes from its clients
+        effect = "isolated"  # unlike a dead primary, an isolated primary still accepts writes
     return role if role in (PRIMARY, STANDBY) else "dcs", _BROAD_EFFECTS.get(
         effect, effect
     ) if broad else effect

@@ -1,8 +1,8 @@
-"""Groups findings into suspects by the effects of their faults, and picks a representative scenario for each.
+"""Groups equivalent simulated findings, and picks a representative scenario for each group (a "suspect").
 
-A finding is described by its kind and by each step's target role and effect. The findings are visited from
-the simplest to the most complex, and each joins the first group whose pattern it contains, or else starts a
-new one. This takes O(shapes × groups) comparisons.
+A finding is described by its kind and by each step's target role and effect. The findings are visited from the
+simplest to the most complex, and each joins the first group whose pattern it contains, or else starts a new one.
+This takes O(shapes × groups) comparisons.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from outlast.experiments.simulated.scenarios import ScenarioSpace
 from outlast.history.assessment import FindingKind
 
 CANDIDATES_MAX: Final = 3
-"""How many shapes of one suspect are minimised, in order to find the most reproducible one."""
+"""The maximum number of scenarios per group that are minimised, in order to find the most reproducible one."""
 BROAD_FROM_STEPS: Final = 3
-"""Scenarios with at least this many steps are compared by broad effects. Few would ever match exactly."""
+"""Scenarios with at least this many steps are compared by broad categories of effect, as few match exactly."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +63,7 @@ class _Pattern:
 
 @dataclass(slots=True)
 class FindingGroup:
-    """The findings of one suspect.
+    """A group of equivalent findings, which is reported as one ``Suspect``.
 
     Attributes:
         shapes: The shapes that match the group's pattern without extra steps, the best first. The first one
@@ -90,7 +90,10 @@ def grouped(space: ScenarioSpace, tallies: Iterable[ShapeTally]) -> list[Finding
 
 
 def _importance(group: FindingGroup) -> tuple[int, bool, int, int, ScenarioShape]:
-    """Return a sort key: by severity, then reproduced by at least half of the seeds, fewest steps, and frequency."""
+    """Return a sort key for groups.
+
+    The criteria are, in order: severity, reproduction by at least half of the seeds, fewest steps, and frequency.
+    """
     best = group.shapes[0]
     severity, steps = best.shape.rank
     return severity, _share(best) < 0.5, steps, -group.times, best.shape
@@ -105,7 +108,7 @@ def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
 
 
 def _preference(tally: ShapeTally) -> tuple[float, bool, float, int]:
-    """Return a sort key: the most reproducible first, then the shortest. Unpolished shapes follow by frequency."""
+    """Return a sort key: the most reproducible first, then the shortest. Unminimised shapes follow by frequency."""
     finding = tally.first
     if not finding.tried:
         return 0.0, True, -tally.times, finding.seed

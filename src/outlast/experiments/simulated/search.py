@@ -1,8 +1,8 @@
-"""Runs random scenarios on a simulated cluster in worker processes, and groups their findings into suspects.
+"""Runs random scenarios on a simulated cluster in worker processes, and groups the findings (see ``Suspect``).
 
 The search first simulates batches of consecutive seeds, and then minimises a few scenarios of each suspect. A
-scenario and its findings depend only on its seed, and each shape is represented by its lowest seed. A search
-of a fixed number of scenarios therefore gives the same suspects however the seeds are divided among workers.
+scenario and its findings depend only on its seed, and each ``ScenarioShape`` is represented by its lowest seed. A
+search of a fixed number of scenarios therefore gives the same suspects however the seeds are divided among workers.
 """
 
 from __future__ import annotations
@@ -105,7 +105,9 @@ class SimulatedSearchResult:
 
 
 class SimulatedSearch:
-    """One search. ``result`` returns the findings so far, even if ``run`` was cancelled or raised an error.
+    """A search of a simulated cluster for schedules of faults that break it.
+
+    ``result`` returns the findings so far, even if ``run`` was cancelled or raised an error.
 
     The constructor raises UnavailableError if the cluster cannot be simulated.
     """
@@ -117,7 +119,8 @@ class SimulatedSearch:
         self._space = ScenarioSpace.without_faults(spec)
         self._batch = SimulationBatch(cluster=to_document(spec))
         self._executor, self._say = executor, say
-        self._first_seed = random.Random(seed).getrandbits(32)  # so that adjacent seeds do not overlap
+        # Hash the seed, so that searches with adjacent seeds do not explore overlapping ranges of scenarios.
+        self._first_seed = random.Random(seed).getrandbits(32)
         self._explored: dict[int, BatchResult] = {}
         self._polished: dict[ScenarioShape, SimulatedFinding] = {}
         self._polish_errors: list[ScenarioError] = []
@@ -125,7 +128,10 @@ class SimulatedSearch:
         self._seconds = 0.0
 
     async def run(self, limits: SearchLimits) -> None:
-        """Explore, and then minimise a few scenarios of each suspect. Raises UnavailableError or SimulationError."""
+        """Simulate random scenarios, and then minimise a few from each group of findings.
+
+        Raises UnavailableError or SimulationError.
+        """
         started_s, budget_s = time.monotonic(), math.inf if limits.seconds is None else limits.seconds
         self._keep_going = limits.keep_going
         try:
@@ -170,7 +176,8 @@ class SimulatedSearch:
 
     async def _polish(self, until_s: float) -> None:
         groups, places = self._groups(), self._executor.places
-        # Order every group's best shape before any second-best, so that those are skipped if time runs out.
+        # Put every group's best shape before any second-best shape, so that only runners-up are skipped if time is
+        # short.
         tallies = [
             tally for n in range(CANDIDATES_MAX) for group in groups for tally in group.shapes[n : n + 1]
         ]
@@ -179,7 +186,8 @@ class SimulatedSearch:
         scenarios = sum(batch.scenarios for batch in self._counted())
         runs = max(POLISH_RUNS[0], min(POLISH_RUNS[1], scenarios // (4 * len(tallies))))
         count = min(len(tallies), max(places, math.ceil(len(tallies) * runs / POLISH_BATCH_RUNS)))
-        parts = (tallies[start::count] for start in range(count))  # each part starts with its most severe
+        # Deal the shapes out in turn, so that each batch starts with its most important shape.
+        parts = (tallies[start::count] for start in range(count))
         self._say(f"shrinking {len(groups)} suspects")
 
         async def work() -> None:

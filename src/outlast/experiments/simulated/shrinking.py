@@ -52,7 +52,7 @@ def reduced(space: ScenarioSpace, simulate: Simulate, finding: SimulatedFinding)
     """Remove the steps that are not needed to reproduce a finding with its own seed."""
     while True:
         steps = finding.scenario.steps
-        # Most findings need one fault of the primary and nothing else.
+        # Try each fault on the primary alone first, because most findings need nothing else.
         alone = [(step,) for step in steps if space.role(step) == PRIMARY and len(steps) > 1]
         for fewer in (*alone, *_without_one(steps)):
             scenario = finding.scenario.with_steps(space.by_role(fewer))

@@ -84,7 +84,7 @@ class Suite:
     targets_dcs: bool = False
 
     def only(self, names: Sequence[str]) -> Suite:
-        """Return the suite with just these tests. Raises ConfigError for one that it lacks."""
+        """Return the suite with only the named tests. Raises ConfigError for an unknown name."""
         known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
         for name in names:
             if name not in known:

@@ -24,7 +24,8 @@ class SuiteLabs:
 
     def __init__(self, name: str, request: RunRequest) -> None:
         self._name = name
-        self._request = replace(request, keep=request.keep and request.lab is None)  # --lab is never removed
+        # Ignore --keep for an existing lab (--lab), which is never removed anyway.
+        self._request = replace(request, keep=request.keep and request.lab is None)
         self._held: tuple[str, Cluster, AsyncExitStack] | None = None
         self.trouble: list[str] = []
 
@@ -46,7 +47,9 @@ class SuiteLabs:
         try:
             cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
         except UnavailableError as error:
-            if is_given:  # the lab exists and allows a workload, so the error means that it is unreachable
+            # An existing lab (--lab) has already passed the permission check in `self.up`. The error therefore
+            # means that the lab is unreachable, which must fail the test instead of skipping it.
+            if is_given:
                 error.is_skippable = False
             raise
         self._held = (wanted, cluster, inner)

@@ -229,7 +229,10 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
 
 
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
-    """Plan a drill that applies to only one system. If the user names that system, the drill keeps its own preset."""
+    """Plan a drill that applies to only one system, and mark it as skipped if the user chose another system.
+
+    If the user names the drill's own system, the drill keeps the preset that it specifies.
+    """
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
     asked = _cluster(request, suite, None) if request.system or request.lab else plain.spec
@@ -239,7 +242,10 @@ def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
-    """Add the proxy that the drill's route needs. Return the cluster, and why the proxy is unavailable or ""."""
+    """Add the proxy that the drill's route needs.
+
+    Return the cluster and "", or the unchanged cluster and the reason why the proxy is unavailable.
+    """
     try:
         return with_route(spec, drill.route), ""
     except UnavailableError as error:
@@ -284,7 +290,8 @@ def _cluster_of_check(
         return shared
     try:
         return _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
-    except ConfigError as error:  # the user's own settings were accepted for the shared cluster
+    except ConfigError as error:
+        # The user's settings were valid for the shared cluster, so the check's settings must be what conflicts.
         raise ConfigError(
             f"the test {check.name} requires {', '.join(check.settings)}, but {error.reason}",
             hint="omit --system to run the suite on its own cluster, or choose other tests with --only",
@@ -330,7 +337,8 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
             cluster = subject(suite, await labs.cluster(member.spec))
             before = cluster.spec
             result = await run_drill(cluster, prepare_drill(member.planned, cluster), own)
-        if cluster.spec != before:  # for example after an upgrade
+        # The drill changed the cluster, for example by upgrading it, so later tests must not reuse the lab.
+        if cluster.spec != before:
             labs.retire()
         report: RunReport | CodeCheckReport = result.report()
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
@@ -380,7 +388,7 @@ async def _check(
 
 
 def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedReport:
-    """Return the report of a skipped test. If an extra is missing, the reason includes the command to install it."""
+    """Return the report of a skipped test. For a missing optional dependency, the reason says how to install it."""
     reason = error.reason if isinstance(error, MissingExtraError) else error.message
     return SkippedReport(name, title, reason)
 
