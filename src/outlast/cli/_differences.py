@@ -1,4 +1,4 @@
-"""``--accept-differences``, and what commands print about an imported cluster before they start."""
+"""The option ``--accept-differences``, and warnings about differences between a lab and the imported files."""
 
 from __future__ import annotations
 
@@ -22,15 +22,16 @@ accept_option = click.option(
 
 
 def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
-    """Print each decisive difference as a warning."""
+    """Print a warning for each difference from the user's files that could change a verdict."""
     for line in described(dict.fromkeys(difference for spec in specs for difference in spec.differences)):
         warn(line)
 
 
 def require_acceptance(*specs: ClusterSpec) -> None:
-    """Print the decisive differences, and raise ConfigError unless the user accepts them.
+    """Print the differences that could change a verdict, and raise ConfigError unless the user has accepted them.
 
-    Otherwise, a command that compares passing with failing runs would work for minutes, although no run could pass.
+    Without this check, a command that compares passing and failing runs would run for minutes, although no run
+    could pass.
     """
     warn_of_differences(specs)
     for spec in specs:

@@ -22,7 +22,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final, NoReturn
 
-os.environ["OPENBLAS_NUM_THREADS"] = "1"  # before numpy is imported: a process with threads must not fork
+# Set this before numpy is imported, because a process that has started threads cannot fork safely.
+os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 from outlast import timeout_scaling
 from outlast._polling import SAVES_CPU
@@ -82,9 +83,10 @@ def _run_commands(channel: socket.socket, lab: HandedLab) -> int:
         words, copy = json.loads(message)
         KEPT_LAB.set(lab if copy else None)
         START_COPY.set(StartCopy(Path(copy)) if copy else None)
-        timeout_scaling.factor.cache_clear()  # the machine may have become busier
+        # Measure the timeout scaling again, because the machine may have become busier.
+        timeout_scaling.factor.cache_clear()
         code = run(["-q", *words, "--json"])
-        exit_on_sigterm()  # the run's event loop has reset the handler
+        exit_on_sigterm()  # Reinstall the SIGTERM handler, which the run's event loop has reset.
         if code != 0:
             return code
         try:
@@ -101,7 +103,7 @@ def _tell(pipe: int, number: int) -> None:
 
 
 def main() -> None:
-    """Serve until stdin is closed. The arguments are the systems to prepare for."""
+    """Serve requests until stdin is closed. The command-line arguments name the systems whose modules to preload."""
     gc.disable()
     _warm_up(sys.argv[1:])
     gc.freeze()

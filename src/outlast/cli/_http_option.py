@@ -7,7 +7,7 @@ from typing import Final
 import click
 
 HTTP_KEY: Final = "workload.command.http"
-"""The drill setting that the option's URLs go to, as a list."""
+"""The key of the drill setting that holds the list of ``--http`` URLs."""
 
 http_option = click.option(
     "--http",

@@ -21,12 +21,14 @@ def exit_on_sigterm() -> None:
 
 @contextlib.contextmanager
 def removed_at_exit(kept: KeptLab) -> Iterator[None]:
-    """Remove the lab when the block ends, which it also does on SIGTERM."""
+    """Remove the kept lab when the ``with`` block ends, including when SIGTERM ends it."""
     exit_on_sigterm()
     try:
         yield
     finally:
         try:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        finally:  # a killed campaign closes stdin and sends SIGTERM at the same moment
+        # SIGTERM may arrive before it is ignored, because a killed campaign closes stdin and sends SIGTERM at the
+        # same moment. Remove the lab in that case too.
+        finally:
             asyncio.run(kept.drop())

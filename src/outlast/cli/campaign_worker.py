@@ -22,9 +22,10 @@ def serve(kept: KeptLab) -> None:
         asked = json.loads(line)
         KEPT_LAB.set(kept if asked["reuse"] else None)
         kept.is_reused = False
-        timeout_scaling.factor.cache_clear()  # the machine may have become busier
+        # Measure the timeout scaling again, because the machine may have become busier.
+        timeout_scaling.factor.cache_clear()
         code = run(["-q", *asked["words"], "--json"])
-        exit_on_sigterm()  # the run's event loop has reset the handler
+        exit_on_sigterm()  # Reinstall the SIGTERM handler, which the run's event loop has reset.
         sys.stdout.write(json.dumps({"exit": code, "reused": kept.is_reused}) + "\n")
         sys.stdout.flush()
         if code != 0:

@@ -72,4 +72,4 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "bench": ("tools.bench", "Benchmark Outlast against similar tools"),
     },
 }
-"""Commands by purpose, each with the module whose ``COMMANDS`` holds it and a one-line summary."""
+"""The commands, grouped by purpose. Each maps to the module that defines it and to a one-line summary."""

@@ -35,7 +35,7 @@ async def confirm(question: str) -> bool:
 
 
 def can_ask() -> bool:
-    """Return whether this process can read from a terminal. A background job that tried would be stopped."""
+    """Return whether this process can prompt on a terminal. A background job cannot: reading would suspend it."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False
     try:

@@ -103,7 +103,7 @@ class Reporter:
 
     async def _confirm(self, question: str) -> bool:
         """Ask a yes-or-no question, and hide the progress line until it is answered."""
-        from outlast.cli.confirmation import confirm  # here: most commands ask nothing
+        from outlast.cli.confirmation import confirm  # Imported here, because most commands ask no questions.
 
         if self._status is not None:
             self._status.stop()

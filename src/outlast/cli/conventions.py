@@ -39,7 +39,10 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("", "lab"): "labs",
     ("", "system"): "presets",
 }
-"""Maps (command, parameter) to the ``outlast ls`` kind that completes it. The command "" matches every command."""
+"""Maps (command, parameter) to the ``outlast ls`` kind whose names the shell offers as completions.
+
+The command "" matches every command.
+"""
 
 _START_CLUSTERS: Final = (
     "up",
@@ -71,7 +74,8 @@ class Name(ValueType[str]):
     def shell_complete(
         self, context: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
-        from click.shell_completion import CompletionItem  # here: only a shell that completes asks for them
+        # Imported here, because only shell completion needs these modules.
+        from click.shell_completion import CompletionItem
 
         from outlast.cli.tools.listing import KINDS
 
@@ -100,7 +104,10 @@ def manner_options(*, hidden: bool) -> list[click.Parameter]:
 
 
 def _fetch_option() -> click.Option:
-    """Return --fetch. It sets the environment variable, which the runs that a campaign starts inherit."""
+    """Return the ``--fetch`` option.
+
+    It sets an environment variable, so that a campaign's child processes inherit it.
+    """
 
     def take(context: click.Context, _option: click.Parameter, value: bool | None) -> None:
         if value is None:
@@ -117,10 +124,12 @@ def _fetch_option() -> click.Option:
 
 def equip(command: click.Command, name: str) -> None:
     """Add the common options, examples, environment variables and completion to a command. This is idempotent."""
-    from outlast.cli.options import ProgramCommand  # here: the list of commands needs none of it
+    # Imported here, because listing the commands does not need this module.
+    from outlast.cli.options import ProgramCommand
 
     if command.context_class is not HelpContext and not isinstance(command, ProgramCommand):
-        command.params += manner_options(hidden=True)  # psql has its own -v and -q
+        # A ProgramCommand does not get these options, because a program such as psql has its own -v and -q.
+        command.params += manner_options(hidden=True)
     if command.context_class is not HelpContext and name in _START_CLUSTERS:
         command.params.append(_fetch_option())
     examples = "\n".join(f"  outlast {example}" for example in EXAMPLES[name])
@@ -150,7 +159,7 @@ def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
     file = configuration_file()
     if not file.is_file():
         return {}
-    import tomllib  # here: most people have no such file
+    import tomllib  # Imported here, because most users have no configuration file.
 
     from outlast.config.document import read_text
 

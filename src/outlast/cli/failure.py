@@ -49,7 +49,10 @@ class CommandFailure:
 
 
 def _has_own_kind(error_class: type) -> bool:
-    """Return whether the output names this class. An internal error class is reported as its base class."""
+    """Return whether an error class has its own ``kind`` in the output.
+
+    Internal classes use their base class's kind.
+    """
     return not error_class.__name__.startswith("_") and bool(vars(error_class).get("_has_own_kind", True))
 
 
@@ -108,7 +111,7 @@ def tell(error: BaseException, arguments: Sequence[str]) -> int:
 
 def _complain(failure: CommandFailure) -> None:
     """Print an error and its hint to stderr, without interpreting markup."""
-    from rich.text import Text  # here: a command that ends well does not wait for Rich
+    from rich.text import Text  # Imported here, so that a successful command does not have to load Rich.
 
     from outlast.cli.console import ERR
     from outlast.report.literal import literal_text

@@ -1,4 +1,4 @@
-"""The ``holdfast`` program: ``outlast`` under its former name, with the former names in its output too."""
+"""The ``holdfast`` program, which runs ``outlast`` under its former name and uses that name in its output."""
 
 from __future__ import annotations
 

@@ -28,11 +28,14 @@ _FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differ
 
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
-"""The size of a generated seed. It is small so that the seed is easy to read out."""
+"""The number of bits in a generated seed. It is small, so that the seed is short enough to read and type."""
 
 
 class Duration(ValueType[float]):
-    """A duration such as ``300``, ``300s`` or ``5m``, converted to seconds. Zero is valid only with ``none``."""
+    """An option type for a duration such as ``300``, ``300s`` or ``5m``, which it converts to seconds.
+
+    Zero is accepted only if ``none`` is True.
+    """
 
     name = "duration"
 
@@ -103,10 +106,10 @@ class RunOptions:
         return [*(own or given(("--lab", self.lab))), *accepted]
 
     def overrides(self, **more: str | None) -> tuple[str, ...]:
-        """Return the values of ``--set``, followed by the options that stand for settings, as KEY=VALUE.
+        """Return the run's overrides as KEY=VALUE: those from ``--set``, then those from options such as ``--profile``.
 
         Args:
-            more: Further settings by key. Those without a value are omitted.
+            more: Further settings by key. A setting whose value is None or empty is omitted.
         """
         own = settings(profile=self.profile, runtime=self.runtime, image=self.image, **more)
         check_sets_agree(self.sets, own)
@@ -128,7 +131,7 @@ class RunOptions:
             replay: The command line that repeats the run.
             say: Called with each progress message.
         """
-        from outlast.run.request import RunRequest  # here: most commands run nothing
+        from outlast.run.request import RunRequest  # Imported here, because most commands start no run.
 
         return RunRequest(
             seed=self.seed,
@@ -150,7 +153,12 @@ def settings(**given: str | None) -> list[str]:
 
 
 def check_sets_agree(sets: Sequence[str], own: Sequence[str]) -> None:
-    """Raise ConfigError if ``--set`` contradicts one of the options that stand for a setting, given as KEY=VALUE."""
+    """Raise ConfigError if ``--set`` contradicts an option such as ``--profile``.
+
+    Args:
+        sets: The values of ``--set``.
+        own: The settings that the other options imply, as KEY=VALUE.
+    """
     stated = {text.partition("=")[0]: text for text in sets}
     for text in own:
         key, _, value = text.partition("=")
@@ -218,7 +226,8 @@ def collect(into: type, *options: Decorator) -> Decorator:
 
 
 def _routes() -> Iterable[str]:
-    from outlast.config.choices import route_names  # here: most commands read no cluster file
+    # Imported here, because most commands do not need the configuration modules.
+    from outlast.config.choices import route_names
 
     return route_names()
 
@@ -305,7 +314,8 @@ def webhook_option(command: F) -> F:
     """
 
     def chosen(_context: click.Context, _param: click.Parameter, url: str | None) -> None:
-        from outlast.notify.webhook import choose, receiver  # here: most commands tell nobody
+        # Imported here, because most commands send no notifications.
+        from outlast.notify.webhook import choose, receiver
 
         if url is not None:
             choose(url)

@@ -110,7 +110,7 @@ def say(text: str) -> None:
 
 def run_async(work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine to completion. SIGTERM, SIGHUP and Ctrl-C cancel it, and wait for it to clean up."""
-    import asyncio  # here: --help and --version would take a third longer
+    import asyncio  # Imported here, because --help and --version would otherwise take a third longer.
 
     async def guarded() -> T:
         task = asyncio.current_task()

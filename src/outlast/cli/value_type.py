@@ -17,7 +17,7 @@ else:
     _Choice = click.Choice
 
     class ValueType(click.ParamType, Generic[T]):
-        """A ``click.ParamType`` that converts to T. click's own class takes a type argument only from 8.4 on."""
+        """A ``click.ParamType`` that converts values to T. Before click 8.4, ``ParamType`` itself is not generic."""
 
 
 class RegisteredChoice(_Choice):

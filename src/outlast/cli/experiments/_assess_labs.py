@@ -64,7 +64,8 @@ async def assess_in_labs(
             hint="add -- PROGRAM [ARGS…] at the end",
         )
     _warn_of_unused_options(options, subject.spec, is_reviewed=review is not None)
-    if review and subject.spec.system == SYSTEM:  # --set stack.ignore also turns rules off
+    # Drop the review items whose rules are turned off with --set stack.ignore.
+    if review and subject.spec.system == SYSTEM:
         review = tuple(item for item in review if item.rule not in facts_of(subject.spec).get("ignore", ()))
     request = AssessmentRequest(
         spec=subject.spec,
@@ -124,7 +125,12 @@ def show_plan(plan: AssessmentPlan, *, as_json: bool) -> int:
 
 
 def _warn_of_unused_options(options: AssessOptions, spec: ClusterSpec, *, is_reviewed: bool) -> None:
-    """is_reviewed: whether the sources themselves were. The files that a cluster file lists are reviewed later."""
+    """Warn if ``--ignore`` or ``--skip`` has no effect.
+
+    Args:
+        is_reviewed: Whether the sources have already been reviewed. This is False for a cluster file, because the
+            files that it lists are reviewed later.
+    """
     if options.ignore and not (is_reviewed or options.sarif_file or spec.system == SYSTEM):
         warn("--ignore has no effect, because these sources have no files to review")
     if options.skip:

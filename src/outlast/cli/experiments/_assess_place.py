@@ -1,4 +1,7 @@
-"""The part of ``outlast assess`` that tests a cluster which the user's own tools have built."""
+"""Implements ``outlast assess --in-place``, ``--compose`` and ``--kubernetes``.
+
+These modes test a cluster that was built by the user's own tools, instead of an Outlast lab.
+"""
 
 from __future__ import annotations
 
@@ -119,7 +122,8 @@ def _opened(
     sources: tuple[str, ...], options: AssessOptions, wanted: PlaceRequest
 ) -> contextlib.AbstractAsyncContextManager[AttachedPlace]:
     if options.in_place:
-        from outlast.plugins.attached._assess.in_place import in_place  # here: each place loads much
+        # Each mode's modules are imported only when needed, because they are slow to load.
+        from outlast.plugins.attached._assess.in_place import in_place
 
         return in_place(sources[0], wanted, resume=options.resume)
     if options.kubernetes is not None:
@@ -135,7 +139,7 @@ def _opened(
 
 
 def _command(sources: tuple[str, ...], options: AssessOptions) -> list[str]:
-    """Return the words that every repeat needs. --yes is not among them, so that a pasted command asks again."""
+    """Return the base command line for repeating this assessment. It omits ``--yes``, so that a repeat asks again."""
     where = [*sources, "--in-place"] if options.in_place else sources
     stated = given(
         ("--kubernetes", options.kubernetes),
@@ -176,7 +180,8 @@ def _request(
 
 async def _ask(plan: AssessmentPlan, name: str, options: AssessOptions) -> None:
     """Print the plan, and raise UnavailableError unless the user agrees to it."""
-    print_plan(ERR, replace(plan, not_tested=()))  # that list would push the plan off the screen
+    # Omit the list of untested failures, which would push the plan off the screen.
+    print_plan(ERR, replace(plan, not_tested=()))
     question = f"these failures interrupt {name}, and can lose commits. One without a verdict is repeated once. Start?"
     if not options.yes and not await confirm(question):
         raise UnavailableError(f"you did not confirm the plan, so {name} was not touched")

@@ -33,7 +33,10 @@ _HONOURED: Final = (
     *("html_file", "junit_file", "profile", "sets", "accept_differences", "jobs", "seed", "as_json"),
 )
 _TEMPLATE: Final = "switchover"
-"""Any built-in drill would do: only the workload is taken from it."""
+"""The built-in drill that serves as a template for the program's workload.
+
+Any drill would do, because only its workload is used.
+"""
 _PARAMETERS: Final = ("workload", "command")
 _DEFAULTS: Final = (
     "workload.command.unassisted=true",

@@ -27,7 +27,7 @@ _REFRESH_S: Final = 1.0
 
 
 class AssessProgress:
-    """Receives an assessment's messages."""
+    """Displays an assessment's progress. Call the instance with each progress message."""
 
     def __init__(self) -> None:
         self._live: Live | None = None
@@ -37,9 +37,10 @@ class AssessProgress:
             ERR.print(literal_text(f"assess: {message}"))
 
     def show_verdict(self, assessment: Assessment, *, as_json: bool) -> None:
-        """Print the verdict while the assessment goes on. With ``as_json``, stdout is kept for the document."""
+        """Print the verdict before the assessment has finished. With ``as_json`` or ``-q``, it goes to stderr."""
         if self._live is not None:
-            self._live.update("", refresh=True)  # a refresh erases as many lines as the table had
+            # Clear the table first. Otherwise its next refresh would erase the lines printed here.
+            self._live.update("", refresh=True)
         if as_json or MANNER.quiet:
             ERR.print(literal_text(early_verdict(assessment)))
         else:

@@ -53,5 +53,5 @@ def with_program(
             names = override.path[3:] or override.value
             keeps_path &= isinstance(names, tuple | dict) and "PATH" not in names
     first = [f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in settings.items()]
-    # With the user's PATH unchanged, "python" is the one that the shell would run.
+    # Pass the user's PATH on unchanged, so that a name such as "python" resolves as it does in the user's shell.
     return [*first, *overrides, *(["workload.command.env.PATH=$PATH"] if keeps_path else [])]

@@ -33,7 +33,7 @@ STANDARD_STREAM: Final = "-"
 def required_review(
     sources: Sequence[str], ignore: Sequence[str], cluster: str | None, rto_s: float | None = None
 ) -> FileReviews:
-    """Return the review of some files, one of which may be standard input. Raises ConfigError if there is none."""
+    """Review the given files, one of which may be standard input. Raises ConfigError if there is nothing to review."""
     for source in sources:
         if source in PRESETS:
             hint = f"for a file or directory of that name, write ./{source}"
@@ -58,7 +58,8 @@ def _review_with_input(
     sources: Sequence[str], ignore: Sequence[str], cluster: str | None, rto_s: float | None
 ) -> FileReviews:
     content = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MANIFEST_BYTES_MAX + 1)
-    is_manifest = b"apiVersion" in content.replace(b"\0", b"")  # PowerShell pipes UTF-16
+    # Remove NUL bytes before searching, because PowerShell pipes text as UTF-16.
+    is_manifest = b"apiVersion" in content.replace(b"\0", b"")
     if is_manifest and len(content) > MANIFEST_BYTES_MAX:
         reason = f"it is larger than {MANIFEST_BYTES_MAX >> 20} MiB, the limit for manifests"
         raise ConfigError(reason, file="standard input", hint="render only the part with the databases")
@@ -70,7 +71,8 @@ def _review_with_input(
             hint="check that the command before the pipe prints a file, as in: "
             "patronictl show-config | outlast assess - patroni.yml --review-only",
         )
-    with tempfile.TemporaryDirectory(prefix="outlast-") as directory:  # only its owner can read it
+    # The input may contain passwords, and only the owner can read a temporary directory.
+    with tempfile.TemporaryDirectory(prefix="outlast-") as directory:
         file = Path(directory, "stdin")
         file.write_bytes(content)
         paths = [str(file) if source == STANDARD_STREAM else source for source in sources]
@@ -98,7 +100,7 @@ def check_sarif_file(file: str, sources: Sequence[str]) -> None:
 
 
 def write_sarif(review: FileReviews, file: str) -> None:
-    """Write a review to a file or to standard output. Raises ConfigError."""
+    """Write a review as SARIF to a file, or to standard output if ``file`` is "-". Raises ConfigError."""
     log = sarif_of(review, {name: rule.title for name, rule in all_rules().items()})
     if file == STANDARD_STREAM:
         print_json(log)
@@ -111,7 +113,7 @@ def write_sarif(review: FileReviews, file: str) -> None:
 
 
 def show_review(review: FileReviews, *, as_json: bool) -> None:
-    """Print a review by itself."""
+    """Print the result of ``--review-only``, as text or JSON."""
     if not as_json:
         print_review(OUT, review)
         return

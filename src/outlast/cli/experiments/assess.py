@@ -63,14 +63,17 @@ _NOT_FOR_A_REVIEW: Final = (
     "kubernetes",
     "allow",
 )
-"""These would change what is reviewed, or promise a file. All other options only steer labs, and get a warning."""
+"""The options that ``--review-only`` rejects, because they would change what is reviewed or request a report.
+
+Any other option that is not in ``_FOR_A_REVIEW`` affects only labs, and just gets a warning.
+"""
 
 
 _PROGRAM: Final = "outlast.assessed_program"
 
 
 class _AssessCommand(click.Command):
-    """Takes the arguments after ``--`` as a program, unless they are sources."""
+    """A command that takes the arguments after ``--`` as a program to run, unless they are sources to assess."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Move the program and its arguments to ``ctx.meta``, and parse the rest."""
@@ -82,7 +85,12 @@ class _AssessCommand(click.Command):
 
 
 def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
-    """before: the options and sources that precede the words."""
+    """Return whether the arguments after ``--`` are a program's command line, rather than sources to assess.
+
+    Args:
+        words: The arguments after ``--``.
+        before: The parsed options and sources that precede ``--``.
+    """
     sources = before.get("sources")
     if isinstance(sources, tuple | list) and any(source in PRESETS for source in sources):
         return True
@@ -245,7 +253,8 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     """
     started_ns = now_ns()
     if program := click.get_current_context().meta.get(_PROGRAM):
-        from outlast.cli.experiments._assess_program import assess_program  # here: it loads psycopg
+        # Imported here, because it loads psycopg, which is slow.
+        from outlast.cli.experiments._assess_program import assess_program
 
         _check_reports(sources, options)
         objectives = read_objectives(options.rto, options.rpo)
@@ -278,12 +287,13 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     if options.review_only:
         return _review_only(sources, options)
     if options.in_place or options.compose or options.kubernetes is not None:
-        from outlast.cli.experiments._assess_place import assess_at_place  # here: it loads psycopg
+        # Imported here, because it loads psycopg, which is slow.
+        from outlast.cli.experiments._assess_place import assess_at_place
 
         return await assess_at_place(sources, options, objectives)
     review = _first_review(sources, options)
     from outlast.cli.experiments._assess_labs import (
-        assess_in_labs,  # here: a review starts much sooner without it
+        assess_in_labs,  # imported here, so that --review-only starts much faster
     )
 
     return await assess_in_labs(sources, options, objectives, review, started_ns)
@@ -322,7 +332,7 @@ def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
 
 
 def _first_review(sources: tuple[str, ...], options: AssessOptions) -> tuple[ReviewItem, ...] | None:
-    """Review the files before any lab starts, and print that. Return None if there are none to review."""
+    """Review the files before any lab starts, print the problems and return them. None if there are no such files."""
     if STANDARD_STREAM in (*sources, options.sarif_file):
         raise ConfigError("- works only with --review-only", hint="use a file instead")
     review = review_for_lab(

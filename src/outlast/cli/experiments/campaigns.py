@@ -63,7 +63,7 @@ CHAOS: Final = "chaos"
 RUNS: Final = 10
 RUNS_MAX: Final = 100_000
 OPEN_RUNS: Final = 1000
-"""The default limit on the runs of each cell when ``--until`` decides when the campaign ends."""
+"""The default maximum number of runs per combination of settings when ``--until`` is given."""
 CHAOS_S: Final = 60.0
 
 
@@ -260,7 +260,9 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         name, where = own.pop(DRILL, names[0]), replace(options, system=own.pop(SYSTEM, system))
         overrides = [*fixed, *(f"{key}={value}" for key, value in own.items())]
         try:
-            if is_chaos:  # the random faults differ from run to run, so only the cluster is compared
+            # Chaos draws different faults for each run, so only the cluster goes into the digest that --resume
+            # compares.
+            if is_chaos:
                 chaos_specs.append(chaos.plan(name, duration_s, where, overrides)[1])
                 return to_document(chaos_specs[-1])
             planned, spec = drills.plan(name, where, overrides)
@@ -268,7 +270,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
             refused.append(cell)
             if len(refused) == len(cells):
                 raise
-            return None  # the cell's first run is rejected too, and the cell is then skipped
+            # Continue with the other cells. This cell's first run will be refused too, which marks it as skipped.
+            return None
         found.append((planned.drill, spec))
         return to_document(planned.drill), to_document(spec)
 

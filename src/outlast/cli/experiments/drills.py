@@ -75,7 +75,7 @@ _PROGRAM: Final = "outlast.program"
 
 
 class _DrillCommand(click.Command):
-    """Takes the arguments after ``--`` as a program, unless they are the names of drills."""
+    """A command that treats the arguments after ``--`` as a program to run, unless they are the names of drills."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Move the program and its arguments to ``ctx.meta``, and parse the rest."""
@@ -96,14 +96,15 @@ def _is_drill(name: str) -> bool:
 
 
 def _given_program() -> list[str]:
-    """Return the program of the current command line, or []."""
+    """Return the program and arguments that follow ``--`` on the command line, or []."""
     context = click.get_current_context(silent=True)
     return list(context.meta.get(_PROGRAM, ())) if context else []
 
 
 def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
     if file is not None:
-        from outlast.plugins._stack.known_stacks import receive  # here: only an assessment's runs have one
+        # Imported here, because only the runs of an assessment pass --packed.
+        from outlast.plugins._stack.known_stacks import receive
 
         receive(Path(file))
 
@@ -331,9 +332,8 @@ async def _run(
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
     is_private = (kept is None or kept._is_private) and not request.keep and request.lab is None
-    is_private &= all(
-        service.kind in ("monitor", "witness") for service in spec.services
-    )  # these are servers, not clients
+    # Monitors and witnesses do not count, because they are servers and not clients of the database.
+    is_private &= all(service.kind in ("monitor", "witness") for service in spec.services)
     ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     programs = [
         (kind, workload)

@@ -42,7 +42,7 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     """
     if where == LOCAL:
         from outlast.experiments.campaigns.executor import (
-            LocalExecutor,  # here: a review needs only the options
+            LocalExecutor,  # imported here, because --review-only needs only this module's options
         )
 
         yield partial(LocalExecutor, jobs)
@@ -59,7 +59,8 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     require("dask")
     from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected
 
-    for logger in ("distributed", "distributed.client"):  # Outlast reports a lost connection itself
+    # Silence Dask's logging, because Outlast reports a lost connection itself.
+    for logger in ("distributed", "distributed.client"):
         logging.getLogger(logger).setLevel(logging.CRITICAL)
     async with connected(f"{_DASK_SCHEMES[scheme]}://{address}") as (client, places):
         yield partial(DaskExecutor, client, jobs or places)

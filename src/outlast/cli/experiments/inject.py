@@ -135,10 +135,12 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
     This also starts every stopped server whose host is powered on, regardless of why it stopped.
     """
-    from outlast.cli.console import ERR, Reporter  # here: inject starts faster without it
+    # Imported here, so that `outlast inject` does not have to load Rich.
+    from outlast.cli.console import ERR, Reporter
 
     if click.get_current_context().get_parameter_source("wait") is not click.core.ParameterSource.DEFAULT:
-        wait = unscaled(wait)  # the user's own limit is not extended on a busy machine
+        # An explicit --wait must not be extended on a busy machine, so cancel out the later scaling.
+        wait = unscaled(wait)
     cluster = lookup.attach(lab, lookup.LOOK)
     with Reporter("heal", quiet=as_json) as progress:
         progress("healing the faults")
@@ -173,9 +175,9 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
 
 async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
-    """Start new agents on an attached cluster, which undo the faults that killed agents left behind.
+    """Heal an attached cluster by starting new remote agents, which undo the faults that killed agents left behind.
 
-    The result has the same form as that of ``journal.heal_all``.
+    Return the healed injections and the error messages, as ``journal.heal_all`` does.
     """
     assert isinstance(cluster, Reservable)
     noted = [entry.injection for entry in journal.entries(cluster.lab)]

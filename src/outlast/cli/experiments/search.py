@@ -44,7 +44,7 @@ SIMULATED_RUNS_MAX: Final = 1_000_000_000
 
 
 class OutputDirectory(OutputFile):
-    """A directory for files that are written at the end."""
+    """The type of an option that names an output directory. It is validated before the command starts its work."""
 
     name = "directory"
 
@@ -121,7 +121,8 @@ def search(options: SearchOptions) -> int:
         if options.runs > REAL_RUNS_MAX:
             raise ConfigError(f"must be at most {REAL_RUNS_MAX:,} without --simulate", key="--runs")
         return run_async(_search_labs(options))
-    from outlast.cli.experiments import simulated_search  # here: a search of labs needs none of it
+    # Imported here, because a search on real labs does not need the simulator.
+    from outlast.cli.experiments import simulated_search
 
     if options.batch is not None:
         return simulated_search.work_on_batch(options.batch)

@@ -61,8 +61,8 @@ class Shrunk:
         source: The directory of the original run.
         drill_file: The smallest drill, or None if even the original schedule did not fail often enough.
         steps: The number of schedules that were tried.
-        fails: How many of the ``of`` runs of the smallest schedule failed.
-        store: The directory of one run of the smallest schedule.
+        fails: The number of failed runs of the smallest schedule, out of ``of`` runs.
+        store: The directory of one failed run of the smallest schedule, or None if no run failed.
     """
 
     source: str
@@ -128,7 +128,8 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
     history, document = load_run(source)
     findings = _blamed(document, source)
     blamed = frozenset(str(finding["name"]) for finding in findings)
-    # Each candidate has a different timeline, so it runs for the duration that matches that timeline.
+    # Run each candidate for a fixed duration, because the shrinker adjusts the duration to each candidate's
+    # timeline.
     drill = replace(stored_drill(document.drill, str(source)), until="duration")
     whole = Reproducer(drill, stored_cluster(document.cluster, str(source)))
     async with executors(options.executor, options.jobs) as executor_for:
@@ -146,7 +147,7 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
                     tally = next(reversed(shrinker.tallies.values()))
                 else:
                     case, tally = await _finish(shrinker, case, options)
-            # Keep only this run. The others were intermediate steps.
+            # Keep only the final case's failed run. The other runs were intermediate steps.
             store = shutil.move(tally.store, runs_folder()) if tally.store else None
         finally:
             shutil.rmtree(folder, ignore_errors=True)

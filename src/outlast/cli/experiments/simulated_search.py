@@ -1,7 +1,7 @@
 """``outlast search --simulate``: search a simulated cluster, or replay one of its runs.
 
-A simulation gives no verdict, so it never exits with 1. It exits with 2, as for ``unknown``, if something is
-suspected.
+A simulation gives no verdict, so it never exits with 1. It exits with 2, as for ``unknown``, if it finds a
+"suspect": a scenario that fails in the simulation and may also break a real cluster.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ SHOWN_PER_KIND: Final = 3
 
 
 async def search_simulation(options: SearchOptions, runs: int | None) -> int:
-    """Search, write a drill file for each suspect, report, and return the exit code."""
+    """Run the search, write a drill file for each suspected problem, print a report and return the exit code."""
     spec = _cluster(options)
     _check_out(options.out)
     seconds = options.duration or (None if runs else DEFAULT_S)
@@ -85,7 +85,8 @@ def replay(options: SearchOptions, what: str) -> int:
     if what.isdecimal():
         spec, seed = _cluster(options), int(what)
     else:
-        from outlast.cli.experiments.drills import plan  # here: a search needs none of it
+        # Imported here, because only the replay of a drill needs this module.
+        from outlast.cli.experiments.drills import plan
 
         planned, spec = plan(what, options, options.overrides())
         drill, seed = planned.drill, options.seed
@@ -142,7 +143,10 @@ def _check_out(out: str | None) -> None:
 
 
 def _write_drills(found: SimulatedSearchResult, spec: ClusterSpec, out: str | None) -> dict[str, str]:
-    """Write the drills for the suspects and for the errors that have one. Return the paths by drill name."""
+    """Write a drill file for each suspected problem, and for each simulation error that recorded a drill.
+
+    Return the files' paths by drill name.
+    """
     texts = {suspect.drill.name: written_drill(suspect.drill, spec) for suspect in found.suspects}
     texts |= {f"error-{number}": error.drill for number, error in enumerate(found.errors, 1) if error.drill}
     if not texts:
@@ -158,7 +162,8 @@ def _document(
     found: SimulatedSearchResult, files: Mapping[str, str], options: SearchOptions
 ) -> dict[str, Any]:
     def replay_command(name: str, seed: int) -> str:
-        cluster = options.words()[:-2]  # without the seed
+        # Drop the trailing "--seed N", because the replay command gives its own seed.
+        cluster = options.words()[:-2]
         what = [files[name], "--seed", str(seed)] if name in files else [str(seed), *cluster]
         return shlex.join(["outlast", "search", "--simulate", "--replay", *what])
 

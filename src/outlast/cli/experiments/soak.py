@@ -179,9 +179,8 @@ async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
     async with lifecycle.dry_lab(spec) as cluster:
         _check_able(cluster, times)
         candidates = promotable(spec, isinstance(cluster, HasCandidates))
-        rotation(
-            candidates, spec.primary().name, len(times.failovers())
-        )  # refuses a cluster without a candidate
+        # Called only for validation: this raises an error if no standby can be promoted.
+        rotation(candidates, spec.primary().name, len(times.failovers()))
     return spec
 
 
@@ -197,7 +196,7 @@ def _check_able(cluster: Cluster, times: SoakTimes) -> None:
 
 
 def _document(report: RunReport) -> dict[str, JSON]:
-    """Return what ``--json`` prints: the figures of the soak, its criteria, and the run as a drill."""
+    """Return what ``--json`` prints: the soak's measurements, its pass criteria, and its report in the drill format."""
     shown = ("name", "verdict", "summary", "value", "limit", "margin")
     documents = [check.to_document() for check in report.checks]
     return {

@@ -155,7 +155,7 @@ def objectives(text: str) -> dict[str, float]:
 
 
 def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
-    """Return the timings to measure, each with its cluster.
+    """Return the sets of timeout settings to measure, each with the cluster spec that results from it.
 
     A preset uses the fast profile, and a cluster file keeps its own settings.
     """
@@ -176,7 +176,7 @@ def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
 
 
 def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
-    """Return a timing's settings and all other timeouts in effect, under the cluster manager's own names."""
+    """Return the settings in ``timing`` and all other timeouts in effect, under the cluster manager's own names."""
     values: dict[str, Any] = dict(knob_of(spec).in_force(spec))
     for key in (text.partition("=")[0] for text in timing):
         value: Any = to_document(spec)
@@ -189,8 +189,8 @@ def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
 def _file(timing: Timing, spec: ClusterSpec) -> str:
     """Return the content of the ``--out`` file.
 
-    This is the cluster manager's timeouts under its own names, or a complete cluster file if the timing also
-    varied other settings.
+    This is the cluster manager's timeouts under its own names, or a complete cluster file if ``timing`` also varied
+    other settings.
     """
     if any(not text.startswith(f"{spec.system}.") for text in timing):
         return written(spec)

@@ -178,7 +178,7 @@ def _ssh_hosts(sources: Sequence[str], flags: Mapping[str, Any], ssh: str | None
         return []
     if ssh is not None:
         raise ConfigError(f"cannot be used with {SSH}", key="--ssh", hint=f"write {SSH}{ssh}@HOST,HOST,…")
-    # imported lazily: only this source needs the readers of configuration files
+    # Imported here, because only ssh:// sources need the configuration file parsers.
     from outlast.plugins.attached._ssh.discovery import hosts_in
 
     options = ("-oConnectTimeout=15", *(("-F", str(Path(config).absolute())) if config else ()))
@@ -194,7 +194,7 @@ async def _from_hosts(
     *,
     quiet: bool,
 ) -> tuple[AttachedSpec, Path]:
-    """Discover the cluster on some hosts, and return it with its file."""
+    """Discover a cluster over SSH and save it. Return its spec and the path of the saved file."""
     from outlast.plugins.attached._ssh.discovery import discover_hosts
     from outlast.plugins.attached._ssh.logins import stated_login
 

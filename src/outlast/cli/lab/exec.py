@@ -43,11 +43,12 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
     env = psql_env(machine.folder)
     try:
-        if (enter := machine.folder / "enter").exists():  # the host is sealed
+        # A host that runs the user's own files has a script that enters its environment.
+        if (enter := machine.folder / "enter").exists():
             command = [str(enter), "--", *command]
         elif build := lab_build(opened):
             python, _, others = minimal_env(machine.folder)["PATH"].partition(":")
-            # A virtual environment's Python stays first, unless its directory has another PostgreSQL.
+            # Put the lab's PostgreSQL on PATH. The Python directory stays first, unless it contains another psql.
             first = [build.bin_dir, python] if Path(python, "psql").exists() else [python, build.bin_dir]
             env["PATH"] = ":".join(map(str, (*first, others)))
         program = Program(command[0], command, "log/exec.log", env=env)

@@ -14,7 +14,7 @@ from outlast.systems.base import Cluster
 
 LOOK_S: Final = 0.2
 READ_BYTES_MAX: Final = 1 << 20
-"""The most that is read from one log in one poll. A log that grows faster is read over several polls."""
+"""The maximum number of bytes read from one log per poll. A log that grows faster is read over several polls."""
 
 
 @dataclass

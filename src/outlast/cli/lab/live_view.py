@@ -86,7 +86,8 @@ class Watched:
             ("commits   ", "bold"),
             f"{sparkline(list(self._rates))} {live.rate_per_s:.0f}/s",
             "" if live.p99_ms is None else f", p99 latency {live.p99_ms:.1f} ms",
-            counts if live.ok or live.fail or live.info else "",  # a user's program may report no operations
+            # Omit the counts if they are all zero, because a user's program may report no operations.
+            counts if live.ok or live.fail or live.info else "",
             "\n",
             ("downtime  ", "bold"),
             (counter, "bold red" if out else ""),

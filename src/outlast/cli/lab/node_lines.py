@@ -62,7 +62,10 @@ def _cells(node: NodeView) -> tuple[str, ...]:
 
 
 def shown_role(node: NodeView) -> str:
-    """Return a node's role. A server that does not answer counts as a standby, but may have been the primary."""
+    """Return the role to display for a node.
+
+    An unreachable server is recorded as a standby, but may have been the primary, so it is shown as "unknown".
+    """
     is_silent = node.role is Role.STANDBY and node.state == "unreachable" and not node.timeline
     return "unknown" if is_silent else node.role
 

@@ -36,7 +36,7 @@ NO_SESSION: Final = 2
 
 
 class PsqlCommand(ProgramCommand):
-    """Does not pass ``--`` on to psql, which would treat it as the end of its options."""
+    """The click command class for psql. It does not pass ``--`` on, because psql would stop parsing options there."""
 
     program_knows_dashes = False
 
@@ -88,7 +88,8 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
     spec = lookup.read_document(opened)
     nodes = [member["name"] for member in spec["nodes"]]
     if not any(port.target_port == USUAL_PORT for name, port in opened.published.items() if name in nodes):
-        from outlast.config.traits import traits_of  # here: it imports pydantic, which takes longer than psql
+        # Imported here, because it loads pydantic, which takes longer than running psql.
+        from outlast.config.traits import traits_of
 
         if not traits_of(spec["system"]).has_servers:
             raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
@@ -118,8 +119,9 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
 
 
 def _monitor_database(opened: OwnLab, service: str | None) -> str | None:
-    """Return the database of a service that is the cluster's monitor, or None for any other."""
-    from outlast.systems.base import HasMonitor  # here: psql on a node does without the cluster's classes
+    """Return the monitor's database name if ``service`` is the cluster's monitor, or else None."""
+    # Imported here, because connecting to a database node does not need the cluster classes.
+    from outlast.systems.base import HasMonitor
 
     cluster = lookup.attach(opened.name, lookup.LOOK)
     if isinstance(cluster, HasMonitor) and cluster.monitor_node == service:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from outlast.history.history import JSON
 
 SERVERS: Final = {Role.PRIMARY: "primary", Role.STANDBY: "secondary", Role.READ_ONLY: "secondary"}
-"""What pg_auto_failover calls a server of each role."""
+"""pg_auto_failover's name for the state of a server in each role."""
 
 
 @click.command()
@@ -51,7 +51,8 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
         if as_json:
             raise ConfigError("--watch cannot be combined with --json")
         end_ns = deadline_ns(for_s) if for_s is not None else None
-        from outlast.cli.console import Watcher  # here, with the next: a single look does without Rich
+        # These two are imported here, because status without --watch does not need Rich, which is slow to load.
+        from outlast.cli.console import Watcher
         from outlast.cli.lab.live_view import watch as watch_lab
 
         with contextlib.suppress(asyncio.CancelledError), Watcher() as show:
@@ -89,7 +90,7 @@ def node_documents(view: ClusterView, cluster: Cluster) -> list[JSON]:
 
 
 def other_hosts(view: ClusterView, cluster: Cluster) -> list[NodeView]:
-    """Return the lab's hosts that are not cluster nodes: clients, and restored servers. Only the latter have a port."""
+    """Return the lab's hosts that are not cluster nodes: clients, which have no port, and restored servers."""
     known = {node.name for node in view.nodes}
     others = []
     for name, host in cluster.lab.hosts.items():

@@ -109,7 +109,8 @@ def up(what: str, options: UpOptions) -> None:
         run_async(_up_project(options.compose, options.name, options.as_json))
         return
     if options.interactive:
-        from outlast.cli.lab.questions import ask  # here: whoever is not asked need not wait for it
+        # Imported here, because only interactive mode needs this module.
+        from outlast.cli.lab.questions import ask
 
         answers = ask(source, overrides, options.name, options.extras)
         if answers.up:

@@ -31,7 +31,11 @@ if TYPE_CHECKING:
     from outlast.history.history import JSON
 
 STOP: Final = "stop_all_start_all"
-"""``stop`` injects this fault. The journal then tells ``heal``, the end of a drill and later processes about it."""
+"""The name of the fault that ``outlast stop`` injects to stop a node.
+
+Injecting a fault records the stop in the lab's fault journal, where ``outlast heal``, the cleanup after a drill and
+later processes find it.
+"""
 
 HEALTHY_TIMEOUT_S: Final = 120.0
 

@@ -22,9 +22,9 @@ def show_assessment(
     as_text: bool = True,
     brief: bool = False,
 ) -> int:
-    """Write the files, print the JSON document or else the text, and return the verdict's exit code.
+    """Write the requested report files, print the assessment as JSON or text, and return the verdict's exit code.
 
-    With brief, the text is only a summary, unless -v was given.
+    With ``brief``, the text is only a summary, unless ``-v`` was given.
     """
     if as_text and not as_json:  # print first, because writing a file may fail
         if brief and not MANNER.verbose:

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 @json_option
 def dashboards(folder: Path, url: str, as_json: bool) -> None:
     """Write the Grafana dashboards and their provisioning files to the directory FOLDER."""
-    from outlast.plugins.monitoring.grafana.export import write_all  # here: it reads every plugin's list
+    # Imported here, because it loads the dashboards of every plugin.
+    from outlast.plugins.monitoring.grafana.export import write_all
 
     written = write_all(folder, url)
     if as_json:

@@ -108,7 +108,8 @@ def export_config(
 
     Depending on the cluster, these are a patroni.yml for each node, haproxy.cfg, pgbouncer.ini and pgpool.conf.
     """
-    from outlast.clusters.exports import config_files, config_omissions  # a history needs no cluster
+    # Imported here, because exporting a history does not need the cluster modules.
+    from outlast.clusters.exports import config_files, config_omissions
 
     spec = _cluster_of(source, lab, sets)
     files, omitted = config_files(spec), config_omissions(spec)
@@ -131,7 +132,7 @@ def export_config(
 )
 def export_schema(kind: str, out_file: str | None) -> None:
     """Write the JSON schema that editors use to complete and check cluster or drill files."""
-    from outlast.cli.tools.schemas import schema  # here: no other export needs it
+    from outlast.cli.tools.schemas import schema  # Imported here, because the other exports do not need it.
 
     text = json.dumps(schema(kind), indent=1) + "\n"
     if out_file is None:
@@ -211,7 +212,8 @@ def _result(
 
 def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> ClusterSpec:
     """Return the cluster of a file, a preset or a lab. Raises ConfigError."""
-    from outlast.clusters.lookup import attach  # with the next: a history needs no cluster
+    # Imported here, because exporting a history does not need the cluster modules.
+    from outlast.clusters.lookup import attach
     from outlast.config import load_cluster
     from outlast.config.serialise import to_document
     from outlast.config.stored import stored_cluster

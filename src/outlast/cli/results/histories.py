@@ -219,7 +219,8 @@ def stored(source: str, format_: str | None) -> Path | None:
         with contextlib.suppress(OSError):
             if Path(source).is_dir() and guess_format(Path(source)) != "outlast":
                 return None
-    from outlast.cli.results.stored_runs import find_store  # here: checking a file needs none of the reports
+    # Imported here, because checking a history file does not need the report modules.
+    from outlast.cli.results.stored_runs import find_store
 
     return find_store(source)
 
@@ -254,7 +255,8 @@ def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_jso
 
     deadline = None if asked.deadline is None else deadline_ns(asked.deadline_s)
     history, document = load_run(folder)
-    again = document  # a suite check has no drill, so it cannot be checked again
+    # A run of a suite's Python check has no drill and cannot be checked again, so it keeps its stored result.
+    again = document
     if document.drill:
         drill = stored_drill(document.drill, str(folder / "run.json"), offline=True)
         again = judge_again(history, document, drill, deadline, warn)

@@ -109,14 +109,18 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 
 
 def _finished(run: Path) -> bool:
-    """Return whether a run is safe to remove: it is not in use, and it has its result or no lab exists."""
-    if is_in_use(run):  # an assessment has no lab while it simulates
+    """Return whether a stored run is safe to remove.
+
+    The run must not be in use. It must also have a stored result, unless no lab exists at all.
+    """
+    # Looking for labs is not enough, because a running assessment has no lab while it simulates.
+    if is_in_use(run):
         return False
     return is_stored(run) or _is_ended_assessment(run) or not lookup.labs()
 
 
 def _is_ended_assessment(folder: Path) -> bool:
-    """Return whether an assessment has ended. One that is still running is stored as interrupted."""
+    """Return whether an assessment has ended. A running assessment is stored as "interrupted", so that gives False."""
     try:
         return load_assessment(folder).ended != "interrupted"
     except HistoryError:
@@ -124,7 +128,7 @@ def _is_ended_assessment(folder: Path) -> bool:
 
 
 def _is_idle(entry: Path) -> bool:
-    """Return whether no lab can be running a program from this entry of the cache."""
+    """Return whether a cache entry is safe to remove, because no lab can be running a program from it."""
     return entry.name not in (fetched_folder().name, "patroni", "programs") or not lookup.labs()
 
 

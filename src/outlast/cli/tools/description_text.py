@@ -1,4 +1,4 @@
-"""Lays out the documents of ``descriptions.py`` as text."""
+"""Formats the descriptions that ``descriptions.py`` builds as text for the terminal."""
 
 from __future__ import annotations
 

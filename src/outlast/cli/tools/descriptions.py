@@ -1,4 +1,4 @@
-"""Describes one drill, fault, suite, preset, workload or check as the JSON document that ``outlast show`` prints."""
+"""Builds the JSON document that ``outlast show`` prints for a drill, fault, suite, preset, workload, check or rule."""
 
 from __future__ import annotations
 
@@ -183,8 +183,9 @@ def describe_check(name: str) -> Description:
 
 
 def describe_rule(name: str) -> Description:
-    """Describe a rule of the review."""
-    from outlast.plugins._deployment.review.catalog import all_rules  # here: only this kind needs it
+    """Describe one of the rules with which ``outlast assess`` reviews configuration files."""
+    # Imported here, because only rule descriptions need the rule catalog.
+    from outlast.plugins._deployment.review.catalog import all_rules
 
     rule = all_rules()[name]
     texts = {
@@ -198,6 +199,9 @@ def describe_rule(name: str) -> Description:
 
 
 def _in_general(text: str, usual: Mapping[str, str]) -> str:
-    """Return a rule's text with the usual words, or else a name in capitals, for what a finding fills in."""
+    """Fill in the placeholders of a rule's message template, for display without a specific finding.
+
+    Each placeholder gets its typical value from ``usual``, or else its own name in capitals.
+    """
     parts = ((words, field or "") for words, field, _, _ in Formatter().parse(text))
     return "".join(words + usual.get(field, field.upper()) for words, field in parts)

@@ -57,7 +57,10 @@ def _shipped() -> dict[Path, bytes]:
 
 
 def _obstacle(path: Path, content: bytes) -> Path | None:
-    """Return the existing path that prevents this content from being at ``path``, or None."""
+    """Return the existing path that prevents writing ``content`` to ``path``, or None.
+
+    A file that already has this content is not an obstacle.
+    """
     nearest = next(place for place in (path, *path.parents) if place.is_symlink() or place.exists())
     fits = (path.is_file() and path.read_bytes() == content) if nearest == path else nearest.is_dir()
     return None if fits else nearest

@@ -34,7 +34,8 @@ async def build(which: str, base: str | None, *, as_json: bool) -> None:
     The machine image uses the programs installed on this machine. The debian image contains its own Debian packages,
     for machines without them; use it with 'outlast up --image outlast:debian'.
     """
-    from outlast.hosts.docker.image import debian_image, machine_image  # with the next: help needs no daemon
+    # The Docker modules are imported inside each command, so that --help does not have to load them.
+    from outlast.hosts.docker.image import debian_image, machine_image
 
     if base and which != "debian":
         raise click.UsageError("--base can be used only with 'outlast image build debian'")

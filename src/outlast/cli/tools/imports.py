@@ -101,7 +101,7 @@ def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> Non
     with naming_next_steps(files, is_translating=False):
         stack = place(files)
     save(stack, directory)
-    note_gaps(stack)  # after saving, because it lowers settings to fit this machine
+    note_gaps(stack)  # Call this only after saving, because it also lowers settings to fit this machine.
     if as_json:
         differences: list[JSON] = [difference.to_document() for difference in stack.differences]
         print_json(
@@ -152,7 +152,7 @@ def _document(imported: Imported, out_file: str | None, text: str) -> dict[str, 
         "differences": [difference.to_document() for difference in imported.spec.differences],
         "cluster": to_document(imported.spec),
         "text": text,
-        "refused": None,  # a refused cluster is an error
+        "refused": None,  # always None: a refused cluster raises an error instead
         "notes": [
             {**_place(note.at), "action": note.action.value, "words": note.words} for note in imported.notes
         ],

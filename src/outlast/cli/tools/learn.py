@@ -51,7 +51,8 @@ def _teach(number: int, known: tuple[Mapping[str, Any], ...]) -> int:
         said = click.prompt("\nYour prediction", type=click.IntRange(1, len(lesson["answers"])))
     words = ["drill", *lesson["drill"]]
     say(f"\noutlast {' '.join(words)}\n")
-    from outlast.cli.main import run  # here: it is what runs this command
+    # Imported here, because cli.main is the module that loads and runs this command.
+    from outlast.cli.main import run
 
     code = run(words)
     if code not in (0, 1):  # neither pass nor fail, so the drill has not answered the question

@@ -90,7 +90,8 @@ def _suites() -> list[dict[str, JSON]]:
     for name in suite_names():
         try:
             suites.append(load_suite(name))
-        except (ConfigError, PluginError) as error:  # one plugin's mistake must not hide the other suites
+        except (ConfigError, PluginError) as error:
+            # A mistake in one plugin's suite must not hide the other suites.
             warn(f"the suite {name} is skipped: {error.message}")
     return [
         {
@@ -294,7 +295,8 @@ def ls(kind: str, as_json: bool) -> None:
     shown.columns[0].no_wrap = True  # a wrapped name could not be copied
     for item in items:
         shown.add_row(*(literal_text(_cell(item, key)) for key in columns))
-    # Scripts read labs and runs line by line. ERR knows the terminal's width even if stdout is a pipe.
+    # Do not wrap labs and runs, because scripts read them line by line. For the other kinds, take the width from
+    # ERR, which knows the terminal's width even if stdout is a pipe.
     OUT.print(shown, width=None if kind in ("labs", "runs") else ERR.width)
     if kind in _SHOWN and OUT.is_terminal:
         ERR.print(f"\nRun 'outlast show {kind[:-1]} NAME' for details.")

@@ -26,14 +26,20 @@ from outlast.workloads import WORKLOADS
 
 
 class Showable(NamedTuple):
-    """A kind of thing that ``show`` describes: its names, and the function that describes one."""
+    """A kind of object that ``show`` can describe, such as drills.
+
+    Attributes:
+        names: Returns the names of all objects of this kind.
+        describe: Returns the description of the object with a given name.
+    """
 
     names: Callable[[], Iterable[str]]
     describe: Callable[[str], descriptions.Description]
 
 
 def _rule_names() -> Iterable[str]:
-    from outlast.plugins._deployment.review.catalog import all_rules  # here: only some names need it
+    # Imported here, because most names are resolved without the rule catalog.
+    from outlast.plugins._deployment.review.catalog import all_rules
 
     return all_rules()
 

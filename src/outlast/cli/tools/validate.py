@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ValidateOptions(RunOptions):
-    """The options of ``drill`` that affect validation. The seed is unused, because no random choice is made."""
+    """The options of ``validate``: the ``drill`` options that affect validation. The seed is unused."""
 
     seed: int = 0
     duration: str | None = None
@@ -102,14 +102,16 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
     try:
         return load_any(file, overrides)
     except ConfigError as error:
-        from outlast.plugins._stack.next_steps import with_next_steps  # here: it loads the importers
+        # Imported here, because it loads all the importers, which is slow.
+        from outlast.plugins._stack.next_steps import with_next_steps
 
         raise with_next_steps(error, [file], is_translating=False) from None
 
 
 def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:
     """Validate an argument of ``outlast drill``, and return its description and its summary."""
-    from outlast.cli.experiments import _drill_options, drills  # here: operating a cluster needs none of it
+    # Imported here, because validating a cluster file does not need the drill commands.
+    from outlast.cli.experiments import _drill_options, drills
 
     name, duration_s = Path(file).stem, None
     if suffix := format_of(file):
