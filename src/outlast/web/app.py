@@ -52,7 +52,7 @@ def make_app(guard: Guard) -> FastAPI:
         version=outlast.__version__,
         description="Monitor labs and inject faults. Authenticate with the header `Authorization: Bearer TOKEN`.",
         openapi_url="/api/v1/openapi.json",
-        docs_url=None,  # it would load scripts from another machine
+        docs_url=None,  # Disable the API documentation page, which would load scripts from an external site.
         redoc_url=None,
         lifespan=living,
     )

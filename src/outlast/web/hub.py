@@ -62,7 +62,8 @@ class Hub:
             watch = self._watched(lab) if lab is not None and lab in labs else None
             self.start()
             runs = await asyncio.to_thread(self.runs.newest)
-            self._readers[queue] = lab or ""  # registered late, so that what hello contains is not sent twice
+            # Register the reader only now, so that updates that "hello" already contains are not sent again.
+            self._readers[queue] = lab or ""
             yield encode_event(
                 "hello",
                 {
@@ -152,7 +153,10 @@ class Hub:
 
 
 def _is_local(lab: str) -> bool:
-    """Return whether a lab is known to be local. A lab whose spec is not written yet may still be an attached one."""
+    """Return whether a lab is known to be local.
+
+    Until its spec is written, a lab may turn out to be an attached cluster.
+    """
     return (labs_folder() / lab / lookup.SPEC_NAME).exists() and not lookup.is_attached(lab)
 
 

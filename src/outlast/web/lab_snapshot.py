@@ -112,7 +112,7 @@ class LabSnapshot:
         return self.missing
 
     def with_node(self, node: NodeSnapshot) -> LabSnapshot:
-        """Return a copy with one node replaced. Its primary is the one on the highest timeline."""
+        """Return a copy with one node replaced, and with ``primary`` set to the primary on the highest timeline."""
         nodes = tuple(node if known.name == node.name else known for known in self.nodes)
         leads = next((known.name for known in _by_timeline(nodes) if known.role == "primary"), None)
         return replace(self, nodes=nodes, primary=leads)
@@ -120,7 +120,11 @@ class LabSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class LogEntry:
-    """A line of the event log. kind: ``fault``, ``heal``, ``role``, ``bad``, ``good`` or ``plain``."""
+    """A line of the page's event log.
+
+    Attributes:
+        kind: The line's category: ``fault``, ``heal``, ``role``, ``bad``, ``good`` or ``plain``.
+    """
 
     kind: str
     text: str

@@ -51,7 +51,7 @@ UNWHOLE_S: Final = 1.0
 SOON_S: Final = 0.3
 LOOK_TIMEOUT_S: Final = 1.0
 FIGURES_KEPT: Final = 900
-"""Chart points, one per second."""
+"""The number of chart points to keep. There is one point per second."""
 
 LOG_ENTRIES_MAX: Final = 200
 LINKS_MAX: Final = 400
@@ -84,7 +84,9 @@ class LabWatch:
         self.figures.extend(points)
         self.events.extend(events)
         live = read_live(labs_folder() / self.name) if points else None
-        if live is not None and (live.is_running or live.verdict):  # its start is already in the log
+        # The recorded log entries already include this run's start. Put the run in the snapshot, so that its start
+        # is not logged again.
+        if live is not None and (live.is_running or live.verdict):
             self.scene = replace(self.scene, run=live)
         self._send("history", {"figures": list(self.figures), "events": list(self.events)})
         failure = ""
@@ -94,9 +96,8 @@ class LabWatch:
                 self._begin(cluster)
                 await self._watch(cluster)
             except OutlastError as error:
-                has_started = bool(
-                    self.scene.nodes
-                )  # before that, an error only means that the lab is still starting
+                # Until the lab's nodes are known, an error only means that the lab is still starting.
+                has_started = bool(self.scene.nodes)
                 if error.message != failure:
                     self._say(LogEntry("bad" if has_started else "plain", error.message))
                 failure = error.message
@@ -254,7 +255,8 @@ class LabWatch:
     @staticmethod
     async def _links(cluster: Cluster) -> tuple[LinkSnapshot, ...]:
         if lookup.is_attached(cluster.lab.name):
-            return ()  # its packet filters are known only to the command that set them
+            # On an attached cluster, only the command that set the packet filters knows about them.
+            return ()
         with contextlib.suppress(NotImplementedError):
             rules = [rule for rule in await cluster.lab.net.active() if not rule.permanent]
             return tuple(link for rule in rules for link in link_states(rule))[:LINKS_MAX]

@@ -17,7 +17,11 @@ RUNS_MAX: Final = 60
 
 
 def run_document(live: Live, at_ms: int) -> JSON:
-    """Return a run's part of a chart point. ``at_ms`` is the wall-clock time at which the run published it."""
+    """Serialise a run's live status as JSON, for the ``run`` field of a chart point.
+
+    Args:
+        at_ms: The wall-clock time at which the run published the status.
+    """
     document: JSON = json.loads(json.dumps({**asdict(live), "at_ms": at_ms}))
     return document
 

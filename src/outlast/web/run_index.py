@@ -53,7 +53,7 @@ class RunIndex:
             document = read_envelope(path, "run", RUN_VERSION)["document"]
             summary = _summary(folder.name, document)
         except (HistoryError, OSError, ValueError, KeyError, TypeError):
-            return None  # still running, or not in this version's format
+            return None  # The run is still in progress, or its file has an unsupported format.
         self._known[folder.name] = (changed, summary)
         return summary
 

@@ -23,7 +23,7 @@ HubDependency: TypeAlias = Annotated[Hub, Depends(_hub_of)]
 
 
 async def start(hub: Hub, intent: Intent, preview: bool) -> JSONResponse:
-    """Start a job for an intent (202), or only describe the action (200) if ``preview`` is set."""
+    """Start a job that performs an action (HTTP 202), or only describe the action (200) if ``preview`` is set."""
     if preview:
         command = " ".join(("outlast", *intent.words))
         said = Preview(what=intent.what, says=list(intent.says), command=command, harm=intent.harm)
