@@ -12,7 +12,7 @@ from outlast.api.lab_cluster import Injected, OwnCluster
 from outlast.api.recording import Recorded, Recording
 
 FoundCluster = DsnCluster
-"""The released name of DsnCluster."""
+"""An alias of ``DsnCluster``, kept for compatibility with earlier releases."""
 
 __all__ = [
     "Cluster",

@@ -18,7 +18,10 @@ from outlast.routes.registry import DEFAULT_ROUTE, own_route
 
 CONNECT_TIMEOUT_S: Final = 10
 SERVER_OPTIONS: Final = ("host", "hostaddr", "port", "dbname", "user", "password", "passfile", "service")
-"""OPTIONS that belong to the server that the cluster replaces."""
+"""The keys in a Django database's OPTIONS that identify or log in to the original server.
+
+They are dropped when the database is pointed at the cluster.
+"""
 
 
 def postgres_connections() -> list[Any]:
@@ -40,13 +43,16 @@ def close_connections() -> None:
 
 
 def prevent_connections() -> None:
-    """Make Django's connections fail at once. Its clean-up has no timeouts, so it could hang on a broken cluster."""
+    """Make Django's new connections fail at once.
+
+    Django's cleanup has no timeouts, and could hang on a broken cluster.
+    """
     for connection in postgres_connections():
         connection.settings_dict.update(HOST="/the-cluster-did-not-recover", PORT="", OPTIONS={})
 
 
 def check_settings() -> None:
-    """Raise ConfigError if the databases cannot be moved to one cluster."""
+    """Raise ConfigError if the project's ``DATABASES`` cannot all be pointed at one cluster safely."""
     if connections["default"].vendor != "postgresql":
         raise ConfigError(
             f"DATABASES['default'] uses {connections['default'].settings_dict['ENGINE']}",
@@ -75,12 +81,16 @@ def is_lab(cluster: ClusterHandle) -> bool:
 
 
 def allow_creating_databases(cluster: ClusterHandle) -> None:
-    """Give a lab's application user CREATEDB. The user's own cluster is left as it is."""
+    """Grant CREATEDB to the application user in a lab. Do nothing on a cluster that Outlast did not create."""
     _execute_in_lab(cluster, sql.SQL("ALTER ROLE {} CREATEDB").format(sql.Identifier(cluster.endpoints.user)))
 
 
 def end_sessions(cluster: ClusterHandle) -> None:
-    """End the sessions that would prevent DROP DATABASE: those of mirrors and, in a lab, of poolers."""
+    """Close the sessions that would block DROP DATABASE.
+
+    These are Django's own connections, including those of test mirrors. In a lab, all other sessions on the test
+    databases are terminated too, such as those of a connection pooler.
+    """
     close_connections()
     names = [name for name in database_names().values() if name != cluster.endpoints.database]
     query = sql.SQL("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = ANY({})")
@@ -121,7 +131,8 @@ def point_at(cluster: ClusterHandle, route: str | None) -> None:
         credentials["password"] = ""  # otherwise libpq prefers PGPASSWORD to the password file
     close_connections()
     for connection in postgres_connections():
-        settings = connection.settings_dict  # the dict in settings.DATABASES, which all threads share
+        # This is the same dict as in settings.DATABASES, so the change applies to all threads.
+        settings = connection.settings_dict
         kept = {key: value for key, value in settings["OPTIONS"].items() if key not in SERVER_OPTIONS}
         settings.update(
             HOST=address["host"],
@@ -135,8 +146,9 @@ def point_at(cluster: ClusterHandle, route: str | None) -> None:
 def _dsn(cluster: ClusterHandle, route: str | None) -> str:
     if isinstance(cluster, OwnCluster) and is_lab(cluster):
         route = route or own_route(cluster.running)
-        if route not in (DEFAULT_ROUTE, "entry"):  # dsn() covers both
-            return make_conninfo(cluster.route(route), target_session_attrs="any")  # the proxy chooses
+        if route not in (DEFAULT_ROUTE, "entry"):  # cluster.dsn() handles these two routes
+            # The proxy chooses the server, so libpq must accept whichever server it gets.
+            return make_conninfo(cluster.route(route), target_session_attrs="any")
     return cluster.dsn()
 
 

@@ -1,4 +1,7 @@
-"""Runs pytest-django's database tests on a cluster. Django creates its test databases once, so a session has one."""
+"""Runs pytest-django's database tests on a cluster.
+
+A pytest session uses a single cluster, because Django creates its test databases only once.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,11 @@ _AFTER_DATABASE_SETUP: Final = ("ha_cluster", "_django_setup_unittest")
 
 
 class DjangoPlugin:
-    """The pytest plugin for a project that has opted in.
+    """The pytest plugin that points Django at a cluster. It is registered only if the project has opted in.
 
     Args:
-        start: Starts the cluster of the ini file.
-        check_marker: Raises ConfigError if a test asks for another cluster.
+        start: Starts the cluster that pytest's ini file configures.
+        check_marker: Raises ConfigError if a test's marker asks for a different cluster.
         route: The route through which Django connects, if any.
         changes_settings: False if the project's own fixture points Django at the cluster.
     """
@@ -93,19 +96,25 @@ class DjangoPlugin:
         self._is_disturbed |= self._uses_cluster(item)
 
     def pytest_runtest_call(self, item: pytest.Item) -> None:
-        """Recover before a TransactionTestCase flushes its tables, which it does as part of the call."""
-        self._is_disturbed |= self._uses_cluster(item)  # again: replacing a fixture may have reset it
+        """Make the cluster recover before a TransactionTestCase flushes its tables, which happens in the call phase."""
+        # Set the flag again, because replacing a fixture during setup may have triggered a recovery that cleared
+        # it.
+        self._is_disturbed |= self._uses_cluster(item)
         if isinstance(case := getattr(item, "instance", None), SimpleTestCase):
             case.addCleanup(self._recover)
 
     def pytest_runtest_teardown(self) -> None:
-        """Give the test's own fixtures a new connection for their clean-up."""
+        """Close Django's connections after a disruptive test, so that the fixtures' cleanup gets new connections."""
         if self._is_disturbed:
             databases.close_connections()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
-        """Recover just before pytest-django flushes the tables, when the test's fixtures have healed their faults."""
+        """Schedule the cluster's recovery for the teardown of ``_django_db_helper``.
+
+        The recovery then runs after the test's fixtures have healed their faults, and just before pytest-django
+        flushes the tables.
+        """
         value = yield
         if request.fixturename == "_django_db_helper":
             request.addfinalizer(self._recover)
@@ -113,7 +122,10 @@ class DjangoPlugin:
 
     @pytest.fixture(scope="session")
     def _ha_django_cluster(self, request: pytest.FixtureRequest) -> Iterator[ClusterHandle]:
-        """The session's cluster. It outlives ``ha_cluster``, which a test without Django may replace."""
+        """The session's cluster.
+
+        This fixture outlives ``ha_cluster``, which a non-Django test may set up differently.
+        """
         with self._start(request) as self._cluster:
             yield self._cluster
 
@@ -121,7 +133,10 @@ class DjangoPlugin:
     def _ha_django_settings(
         self, _ha_django_cluster: ClusterHandle, django_db_blocker: Any, django_db_keepdb: bool
     ) -> dict[str, str]:
-        """Prepare for the creation of the test databases, and return the names that they will replace."""
+        """Prepare the cluster and Django's settings for creating the test databases.
+
+        Return each alias's original database name, or {} if the project's own fixture changes the settings.
+        """
         with _failing_the_test(), django_db_blocker.unblock():
             databases.allow_creating_databases(_ha_django_cluster)
             if not self._changes_settings:
@@ -134,7 +149,7 @@ class DjangoPlugin:
     def _ha_django_database(
         self, _ha_django_cluster: ClusterHandle, _ha_django_settings: dict[str, str], django_db_setup: None
     ) -> Iterator[None]:
-        """Check what the project's fixtures set up, and make the cluster's methods use the test database."""
+        """Check that Django uses a test database on the cluster, and point the cluster handle at that database."""
         names = databases.database_names()
         with _failing_the_test():
             if elsewhere := {"default", *_ha_django_settings} - databases.aliases_on(_ha_django_cluster):
@@ -157,7 +172,8 @@ class DjangoPlugin:
     def _uses_cluster(self, item: pytest.Item) -> bool:
         names = getattr(item, "fixturenames", ())
         if not self._changes_settings and "django_db_modify_db_settings" in names and not _commits(item):
-            # The project's fixture makes ha_cluster a dependency of every test that asks for db.
+            # The project's fixture makes ha_cluster a dependency of every test that uses the db fixture, so count
+            # only the tests that request ha_cluster directly.
             return (
                 isinstance(item, pytest.Function) and "ha_cluster" in inspect.signature(item.obj).parameters
             )
@@ -187,7 +203,7 @@ def uses_database(item: pytest.Item) -> bool:
 
 
 def is_database_elsewhere(item: pytest.Item, cluster: ClusterHandle) -> bool:
-    """Whether a test uses Django's databases, although none of them is on its PostgreSQL cluster."""
+    """Return whether a test uses Django's databases although none of those databases is on ``cluster``."""
     try:
         return settings.configured and uses_database(item) and not databases.aliases_on(cluster)
     except UnavailableError:

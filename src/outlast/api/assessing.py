@@ -77,20 +77,23 @@ def assess(
 ) -> Assessment | AssessmentPlan:
     """Find a cluster's weaknesses, reproduce them in labs, and verify a fix, as ``outlast assess`` does.
 
-    Ctrl-C removes the labs and stores the findings so far, which ``outlast report`` shows. Progress is logged at the
-    level INFO to the logger ``outlast.assess``.
+    Ctrl-C removes the labs and stores the findings so far, which ``outlast report`` shows. Progress is logged at
+    the level INFO to the logger ``outlast.assess``.
 
     Args:
         sources: Your configuration files, a cluster file, a preset, or an attached cluster.
-        rto: The longest outage that you accept, such as ``"30s"``. The default follows from the timeouts.
+        rto: The longest outage that you accept, such as ``"30s"``. The default is derived from the cluster's
+            timeouts.
         rpo: The data loss that you accept: a number of writes, or a time such as ``"5s"``. By default none.
         budget: The maximum time to spend.
         simulate: Whether a simulation proposes further drills.
         seed: A seed that repeats the random choices of an earlier assessment.
         translate: Test Outlast's own translation of your files instead of running them as written.
-        only: The names of the only failures to test. That rules out a pass; read ``selected_verdict``.
+        only: The names of the only failures to test. If any failure is left out, ``verdict`` cannot be ``pass``;
+            read ``selected_verdict`` for the result of the selected failures.
         accept: The names of failures that do not fail the assessment.
-        dry_run: Start nothing, and return the ``failures`` that would be tested and what is ``not_tested``.
+        dry_run: Start nothing, and return a plan that lists what would be tested (``failures``) and what would not
+            (``not_tested``).
         settings: Cluster settings to override, such as ``nodes=3`` or ``sync="on"``.
 
     Raises:

@@ -82,7 +82,6 @@ class AttachedHandle(OwnCluster):
         if database:
             return await self._connect_as_client(database)
         connection = await super()._connect()
-        await connection.execute(
-            'SET search_path = "$user", public'
-        )  # find the application's tables instead of a workload's
+        # Reset the search path, so that queries find the application's tables instead of an Outlast workload's.
+        await connection.execute('SET search_path = "$user", public')
         return connection

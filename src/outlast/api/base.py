@@ -59,7 +59,7 @@ class ClusterHandle(ABC):
 
     @abstractmethod
     async def _connect(self, database: str | None = None) -> Connection:
-        """Connect to the surviving primary. Raises ClusterError, psycopg.Error."""
+        """Connect to the current primary. Raises ClusterError or psycopg.Error."""
 
     async def _connect_as_client(self, database: str | None) -> Connection:
         """Connect to the primary with the settings of ``dsn()``. Raises ClusterError."""

@@ -22,13 +22,14 @@ ATTRIBUTES: Final[Mapping[str, str]] = {
 
 @dataclass(frozen=True, slots=True)
 class ConnectionInfo:
-    """The servers of a cluster by name, in the order in which a client tries them.
+    """The addresses and connection settings of a cluster's servers.
 
     Attributes:
+        servers: The host and port of each server by name, in the order in which a client tries them.
         passfile: The password file, or None for libpq's default.
         others: Additional libpq parameters, as you specified them.
-        primary: An address that always routes to the primary, such as a Kubernetes Service. None if clients must try
-            each server.
+        primary: An address that always routes to the primary, such as a Kubernetes Service. None if clients must
+            try each server.
     """
 
     servers: Mapping[str, tuple[str, int]]
@@ -38,7 +39,7 @@ class ConnectionInfo:
     others: Mapping[str, str] | None = None
     primary: tuple[str, int] | None = None
     entry: tuple[tuple[str, int], ...] = ()
-    """Where clients of the primary connect, if the cluster has an entry point of its own."""
+    """The addresses of the cluster's own entry point to the primary, such as its proxies, or () if it has none."""
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
         """Return the servers to try for a role or a node, and the value of ``target_session_attrs``."""

@@ -70,7 +70,7 @@ class DsnCluster(ClusterHandle):
 
     @property
     def failover_timeout_s(self) -> float:
-        """The maximum time to wait for a new primary. The cluster manager's timeouts are not known."""
+        """``Limits.failover_s``, or else a fixed default, because this cluster's own timeouts are unknown."""
         return self.limits.failover_s or FAILOVER_S
 
     async def _view(self) -> ClusterView:

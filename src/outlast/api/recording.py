@@ -59,9 +59,12 @@ class Recorded:
     document: Mapping[str, JSON]
     checks: tuple[CheckResult, ...]
     fast_forward: bool = False
-    """Whether detection was skipped, so that outage_s and availability are better than a real failover's."""
+    """Whether failure detection was skipped, which makes ``outage_s`` and ``availability`` unrealistically good."""
     connect_outage_s: float | None = None
-    """The longest time in which a new connection could not commit. The limit ``outage_s`` applies to it too."""
+    """The longest period in which new connections could not commit.
+
+    The limit ``outage_s`` also applies to this value.
+    """
 
     def complaints(self, names: tuple[str, ...] = ()) -> list[str]:
         """Return the checks that did not pass, with their first evidence. ``names`` selects particular checks."""

@@ -36,5 +36,5 @@ class ReusedCluster(OwnCluster):
         elif reuse_obstacle(self.spec, (injected._kind for injected in self.injected)):
             await self._kept.drop()
         else:
-            # If it does not recover, the next test finds that out and gets a fresh lab.
+            # If the cluster does not recover, the next test detects that and gets a fresh lab.
             await recover(self.running, self.limits.ready_s, ())
