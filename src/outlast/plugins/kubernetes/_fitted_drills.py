@@ -14,9 +14,9 @@ from outlast.plugins.kubernetes.operators.cloudnative import _outage_s
 LOG: Final = logging.getLogger(__name__)
 
 RATE_PER_S_MAX: Final = 40.0
-"""Each write passes through kubectl, the API server and a kubelet, where it costs about 1.5 ms of CPU time."""
+"""The highest built-in write rate. Each write costs about 1.5 ms of CPU in kubectl, the API server and a kubelet."""
 CLIENTS_MAX: Final = 4
-"""During an outage, each client keeps repeating its TLS handshake and its login."""
+"""The highest built-in number of clients. It is low because each one repeats its TLS login throughout an outage."""
 PARTITION: Final = "primary-partition"
 LIVENESS_S: Final = 30
 """The default of ``livenessProbeTimeout``."""
@@ -26,7 +26,8 @@ def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
     """Return the drill with its built-in rate and number of clients lowered to what the relay can carry.
 
     Args:
-        shipped_keys: Those of the drill as it was loaded. A changed copy of a drill has none.
+        shipped_keys: The keys that still had their built-in values when the drill was loaded. They are passed
+            separately because a modified copy of a drill does not keep them.
     """
     if (usual := drill.workload.get("append")) is None:
         return drill
@@ -35,7 +36,8 @@ def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
         load = replace(load, rate_per_s=RATE_PER_S_MAX)
         changes.append(f"{RATE_PER_S_MAX:g} writes per second instead of {usual.rate_per_s:g}")
     if "workload.append.clients" in shipped_keys and usual.clients.follow > CLIENTS_MAX:
-        # The cluster pins a session to each pod anyway, at a rate that does not flood the standbys' logs.
+        # Pinned clients are dropped: the cluster pins a session to each pod anyway, at a rate that does not flood the
+        # standbys' logs.
         load = replace(load, clients=ClientsSpec(follow=CLIENTS_MAX))
         changes.append(f"{CLIENTS_MAX} clients instead of {usual.clients.follow}")
     if not changes:
@@ -55,7 +57,7 @@ def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:
     usual, (entry,) = load_drill(PARTITION), drill.timeline
     if isinstance(entry.heal, str) or replace(entry, at_s=usual.timeline[0].at_s) != usual.timeline[0]:
         return drill  # the user has chosen another fault
-    # The cluster file's outage_s may be the user's RTO, which does not make the operator faster.
+    # Allow at least the operator's default outage, because the cluster file's outage_s may be the user's lower RTO.
     heal_s = LIVENESS_S + max(outage_s, _outage_s({}))
     duration_s = drill.duration_s
     if "duration" in drill.shipped_keys:

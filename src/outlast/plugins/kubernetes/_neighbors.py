@@ -19,7 +19,10 @@ async def check_neighbors(
     allowed: Collection[str],
     fault: str = "node_drain",
 ) -> str:
-    """Describe the other databases that a node's fault would affect. Raises UnavailableError unless all are allowed."""
+    """Describe the other databases that a fault on a Kubernetes node would affect.
+
+    Raises UnavailableError unless all of them are in ``allowed``.
+    """
     try:
         found = await _databases(kubectl, machine, own_uids)
     except KubectlError as error:

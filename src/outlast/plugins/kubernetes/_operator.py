@@ -17,7 +17,11 @@ from outlast.timeout_scaling import unscaled
 
 CLUSTERS: Final = "clusters.postgresql.cnpg.io"
 _SELECTOR: Final = "app.kubernetes.io/name=cloudnative-pg,!cnpg.io/cluster"
-"""The release manifests and the Helm chart both set the first label. A database's pods may inherit it."""
+"""Selects the operator's Deployment and pods.
+
+The release manifests and the Helm chart both set the first label. The second term excludes a database's pods, which may
+inherit that label.
+"""
 _POLL_S: Final = 2.0
 _HEALTH_TIMEOUT_S: Final = 180.0
 _HEALTHY: Final = "Cluster in healthy state"
@@ -26,7 +30,12 @@ _VERSION: Final = re.compile(r":v?(\d+\.\d+[\w.-]*)(@|$)")
 
 @dataclass(frozen=True, slots=True)
 class OperatorDeployment:
-    """The operator's Deployment. kubectl: a client for its namespace. version: from its image's tag, or ""."""
+    """The operator's Deployment.
+
+    Attributes:
+        kubectl: A client for the Deployment's namespace.
+        version: The version in the image's tag, or "" if the tag has none.
+    """
 
     kubectl: Kubectl
     name: str
@@ -37,12 +46,12 @@ class OperatorDeployment:
         return f"{self.kubectl.namespace}/{self.name}"
 
     def scaling(self, replicas: int) -> list[str]:
-        """Return the arguments of kubectl that set its number of pods."""
+        """Return the kubectl arguments that scale the Deployment to ``replicas`` pods."""
         return ["scale", f"deployment/{self.name}", f"--replicas={replicas}"]
 
 
 async def find_operator(kubectl: Kubectl) -> OperatorDeployment:
-    """Return the only operator. Raises UnavailableError."""
+    """Return the operator's Deployment. Raises UnavailableError unless there is exactly one."""
     found = await kubectl.items("deployments", _SELECTOR, "--all-namespaces")
     if len(found) != 1:
         raise UnavailableError(f"expected one Deployment that matches {_SELECTOR}, found {len(found)}")

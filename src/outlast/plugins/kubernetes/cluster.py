@@ -61,13 +61,13 @@ class KubernetesCluster(AttachedCluster):
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
     _rerouting_s = 0.0
-    """How long a fault with ``heal: after_failover`` stays beyond the promotion, whatever the downtime limit."""
+    """The seconds for which a fault with ``heal: after_failover`` stays after the promotion, regardless of the RTO."""
     _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
     _primary_manager = on_demand(".switchover:primary_manager")
     _cloudnative_settings = on_demand("._cloudnative.settings:running_settings")
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
-    """Through the relay, more frequent probes of the servers would cost as much CPU time as the workload."""
+    """The shortest interval between probes. Through the relay, faster probes would cost as much CPU as the workload."""
 
     def __init__(
         self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec, *manager: PrimaryManager
@@ -113,7 +113,7 @@ class KubernetesCluster(AttachedCluster):
         await self.link.move_from(machines)
 
     async def relay_plan(self) -> RelayPlan:
-        """Return the relay's plan, whose image other containers can use for Python. Raises UnavailableError."""
+        """Return the relay's plan. Other containers can use its image to run Python. Raises UnavailableError."""
         await self.link.open(self._needs)
         return await self.link.relay_plan()
 
@@ -142,7 +142,7 @@ class KubernetesCluster(AttachedCluster):
         return self._reached
 
     async def reach(self) -> None:
-        """Open the relay. Raises UnavailableError, except during a reservation: then connections fail instead."""
+        """Open the relay. Raises UnavailableError, unless the cluster is reserved: then only the connections fail."""
         try:
             await self.link.open(self._needs)
         except UnavailableError:
@@ -171,7 +171,7 @@ class KubernetesCluster(AttachedCluster):
         """Return the cluster's current state. If it is unhealthy, this includes why any pods are not running."""
         view = await super().view()
         pods = self.link.watch.pods
-        # A Service leaves out a pod that is not ready, and an operator does not promote it.
+        # An unready pod makes the cluster unhealthy: no Service routes to it, and no operator promotes it.
         unready = [
             node.host for node in self.attached.nodes if node.host in pods and not pods[node.host].ready
         ]
@@ -187,7 +187,7 @@ class KubernetesCluster(AttachedCluster):
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Sample a server until cancelled, and reconnect when its pod is deleted and when the workload ends.
 
-        A smart shutdown waits for every session, so the probe's own would prolong what it measures.
+        A smart shutdown waits for every session, so the probe's session would prolong the outage that it measures.
         """
         name = self.attached.node(node).host
 
@@ -256,7 +256,7 @@ class KubernetesCluster(AttachedCluster):
         return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return a context manager that has the janitor drop the workload's schema if this process dies."""
+        """Return a context manager that makes the janitor drop the workload's schema if this process dies."""
         from outlast.plugins.kubernetes.schema_janitor import schema_guarded
 
         return schema_guarded(self)
@@ -314,7 +314,7 @@ class KubernetesCluster(AttachedCluster):
 
     @cached_property
     def _service(self) -> Destination | None:
-        """The Service that clients use, unless the file gives them another route."""
+        """The Service that clients use, or None if there is none or the cluster file sets ``clients``."""
         is_used = self.section.service and not self.attached.clients
         return Destination("service", self.section.service, self.section.service_port) if is_used else None
 
@@ -344,14 +344,14 @@ class KubernetesCluster(AttachedCluster):
         )
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Also note the settings of a CloudNativePG resource, so that a report's advice suits them."""
+        """Also record a CloudNativePG resource's settings, so that the report's advice matches them."""
         await super().refresh_sync(seen)
         if self.section.operator == CLOUDNATIVE and self.section.resource:
             settings = await self._cloudnative_settings(self.kubectl, self.section.resource)
             self._run_notes = {**self._run_notes, RULE_SETTINGS: settings}
 
     def _sync_manager(self) -> object:
-        """Ask the operator's resource if no manager has an API."""
+        """Return the source of the replication mode: the manager's API, or else the operator's resource."""
         return super()._sync_manager() or self._primary_manager(self)
 
     def _not_running(self, name: str) -> str:
@@ -372,7 +372,7 @@ class KubernetesCluster(AttachedCluster):
         pod, error = watch.pods.get(node.host), seen.error.rpartition(f"port {seen.port} failed: ")[2]
         if error and (reason := self._not_running(node.host)):
             error = reason
-        elif "closed the connection unexpectedly" in error:  # the relay closes on a refusal or a timeout
+        elif "closed the connection unexpectedly" in error:  # how the relay reports a failed connect
             error = (
                 "the relay pod cannot connect to it: the server is down, or a NetworkPolicy blocks the relay"
             )
@@ -380,7 +380,7 @@ class KubernetesCluster(AttachedCluster):
 
 
 class ManagedKubernetesCluster(KubernetesCluster, ManagedCluster):
-    """A Kubernetes cluster whose manager or operator Outlast can ask for a switchover."""
+    """A cluster in Kubernetes that supports switchovers, through its cluster manager or its operator."""
 
 
 def _server(node: AttachedNode) -> Destination:

@@ -1,4 +1,4 @@
-"""Cordons Kubernetes nodes. Any Outlast process can lift such a cordon, but never one that someone else made.
+"""Cordons Kubernetes nodes. Any Outlast process can lift Outlast's cordons, but none lifts anyone else's.
 
 One patch makes the node unschedulable and marks it as Outlast's. Another patch, which checks the owner, removes
 both the cordon and the mark. While a cordon is held, its heartbeat annotation keeps changing, so that another
@@ -84,7 +84,7 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
 
 
 async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
-    """Undo the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
+    """Lift the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
     if mark in _HELD:
         _HELD[mark][1].cancel()
     for attempts_left in reversed(range(ATTEMPTS)):

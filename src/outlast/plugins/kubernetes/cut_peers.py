@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFai
 from outlast.plugins.kubernetes.pod import Pod
 
 DCS: Final = "dcs"
-"""The DCS in a rule that uses names. It means the API server, or all members of an external DCS."""
+"""The name that stands for the DCS in a rule. It means the API server, or all members of an external DCS."""
 API_SERVER: Final = "the API server"
 OPERATOR: Final = "the operator"
 
@@ -67,8 +67,8 @@ class PodPeers:
         """Resolve rules that use node names into the target's links, with the pods' current addresses.
 
         Args:
-            usual_ports: The rules' ports are defaults, not the user's choice, so this cluster's actual ports
-                replace them.
+            usual_ports: Whether the rules' ports are defaults rather than the user's choice. If so, this cluster's
+                actual ports replace them.
         """
         links = []
         for rule in rules:

@@ -41,7 +41,7 @@ async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
         found.append(Diagnosis(rbac.REPORTS, CheckState.NOTE, said, denial.remedy))
     try:
         found += await examine_attached(cluster)
-        await cluster.ephemeral.survey(*ContainerUse)  # it needs the relay's image
+        await cluster.ephemeral.survey(*ContainerUse)  # the survey needs the relay's image
     except OutlastError as error:
         found.append(Diagnosis("relay", CheckState.UNSEEN, error.message, error.hint))
         return found + await _actions(cluster, pods, is_surveyed=False)
@@ -137,8 +137,8 @@ def _action(
 async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:
     """Return whether Pod Security would reject the ephemeral container.
 
-    This is for a user whom RBAC does not even permit to try adding one. It creates a pod with that container in
-    a dry run, because the namespace's labels would not reveal a cluster-wide default.
+    This is used when RBAC does not let the user try to add an ephemeral container. It creates a pod with the same
+    container in a dry run, because the namespace's labels would not reveal a cluster-wide default.
     """
     database = pod.container(cluster.section.container)
     container = container_document(ContainerUse.NETWORK, database["image"], cluster.attached.python, database)

@@ -83,11 +83,11 @@ class DatabasePods(Protocol):
     section: KubernetesSection
 
     async def pods(self) -> dict[str, Pod]:
-        """Return the pods that exist now."""
+        """Return the current pods, by node name."""
         ...
 
     async def relay_plan(self) -> RelayPlan:
-        """Return how the relay was started."""
+        """Return the plan with which the relay was started."""
         ...
 
 
@@ -109,7 +109,7 @@ class HeldFault:
     upkeep: asyncio.Task[None] | None = None
 
     async def do(self, action: MachineAction) -> None:
-        """Have the agent run an action's steps, and record the key with which to undo them."""
+        """Make the agent run an action's steps, and record the key with which to undo them."""
         self.keys.append(key := f"{action.key}-{len(self.keys)}")
         await self.agent.ask("do", key=key, steps=action.steps, undo=action.undo)
 
@@ -120,11 +120,11 @@ class EphemeralAgents:
     Attributes:
         refusals: Why Kubernetes rejects each kind of container. ``survey`` fills it in.
         held: The active faults, by the keys of their actions.
-        on_nodes: The agents that run in the network of a Kubernetes node, by its name.
+        on_nodes: The agents that run in a Kubernetes node's network namespace, by the name of that node.
         peers: The addresses that partitions block, or None until the first partition looks them up.
         knows_api_service: Whether ``peers`` includes the API server's Service, whose address is read from
             inside a container.
-        knows_streaming: Whether standbys were seen to stream from the pods' own addresses.
+        knows_streaming: Whether Outlast has confirmed that the standbys stream from the pods' own addresses.
         policies: The state of NetworkPolicy partitions, which are used if the container is rejected.
         clean_up: Additional cleanup that ``close`` runs.
     """
@@ -196,7 +196,7 @@ class EphemeralAgents:
             try:
                 return await self._enter(pod, running, use)
             except HostError:
-                # The container may have just exited. Any other cause would affect a new container too.
+                # Add a new container only if the old one has just exited. Any other cause would affect a new one too.
                 current = Pod.of(await self._cluster.kubectl.get("pod", pod.name))
                 if _running(current, use) == running:
                     raise

@@ -81,7 +81,7 @@ class EphemeralFault(Fault):
         return Injection(self.name, targets, params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Have each target pod's agent run its steps."""
+        """Make the agent in each target pod run the planned steps."""
         for action in actions_of(injection):
             pod = await self.running_pod(action.machine)
             held = self._held[action.key] = HeldFault(pod, await self.agents.agent(pod, self.use))
@@ -97,7 +97,7 @@ class EphemeralFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        It counts as recovered if its pod or container is gone, and as leaked if the agent was lost for another
+        The fault counts as recovered if its pod or container is gone, and as leaked if the agent was lost for another
         reason.
         """
         (held,) = self.held(injection)
@@ -113,7 +113,7 @@ class EphemeralFault(Fault):
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Have every agent undo its part. Raises HostError if one was lost, since the fault then ended early."""
+        """Undo the fault in every pod. Raises HostError if a lost agent has ended the fault at an unknown time."""
         keys = [action.key for action in actions_of(injection) if action.key in self._held]
         for failure in filter(None, await asyncio.gather(*map(self._undo, keys), return_exceptions=True)):
             raise failure

@@ -11,7 +11,7 @@ from outlast.plugins._deployment.log_text import clean
 from outlast.units import NS_PER_S
 
 _STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})
-"""Warnings about a node's configuration, which the kubelet repeats whenever it syncs a pod. They are ignored."""
+"""The Event reasons to ignore: warnings about a node's configuration, which the kubelet repeats at each pod sync."""
 
 
 def time_ns(stamp: str) -> int:

@@ -70,7 +70,7 @@ class _Journal:
                 self._close()
 
     def disown(self) -> None:
-        """Close the pipe in a forked child. Its copy would keep the janitor from noticing the parent's death."""
+        """Close the pipe in a forked child, because an open copy would hide the parent's death from the janitor."""
         self._lock, self._commands = threading.Lock(), {}
         self._close()
 
@@ -95,7 +95,7 @@ os.register_at_fork(after_in_child=_JOURNAL.disown)
 
 @dataclass(frozen=True, slots=True)
 class Undo:
-    """A registered command."""
+    """A handle to an undo command that is registered with the janitor."""
 
     key: int
 
@@ -125,7 +125,7 @@ def register(what: str, argv: Sequence[str], *, done_if: str = "", timeout_s: fl
 
 
 def _start() -> int:
-    """Start a janitor, and return the pipe to it once it has left this session and this process tree."""
+    """Start a janitor, wait until it has detached from this session and process tree, and return the pipe to it."""
     reading, writing = os.pipe()
     try:
         subprocess.run(

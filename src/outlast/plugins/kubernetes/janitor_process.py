@@ -60,7 +60,7 @@ def attempt(command: Command) -> str:
 
 
 def run_all(commands: list[Command], deadline: float) -> list[tuple[Command, str]]:
-    """Run commands in order until each has succeeded. Return those that still fail at the deadline, with the reason."""
+    """Run commands in order, retrying failures. Return the commands that still fail at the deadline, with reasons."""
     pause_s = RETRY_S
     while True:
         failed = [(command, reason) for command in commands if (reason := attempt(command))]
@@ -91,5 +91,5 @@ def main(log: Path) -> None:
 if __name__ == "__main__":
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda _number, _frame: None)  # survive the signals that end Outlast
-    if os.fork() == 0:  # orphaned, so that killing Outlast's descendants misses it
+    if os.fork() == 0:  # detach, so that killing Outlast's process tree spares the janitor
         main(Path(sys.argv[1]))

@@ -1,7 +1,7 @@
 """The main process of an ephemeral container. One file, standard library only, Python 3.9 or newer.
 
-Kubernetes cannot remove such a container, so it ends by itself once no agent has run in it for a while. Arguments: that
-time in seconds, the agents' journal folder, and ``network`` or ``process``.
+Kubernetes cannot remove an ephemeral container, so this process exits once no agent has run in it for a while. Its
+arguments are that idle time in seconds, the agents' journal directory, and ``network`` or ``process``.
 """
 
 import contextlib
@@ -21,7 +21,8 @@ def _has_agent(folder: str) -> bool:
 
 
 def _keep(idle_s: float, folder: str, use: str) -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # PID 1 ignores it, delaying pod deletion
+    # PID 1 ignores SIGTERM by default, which would delay the pod's deletion.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     with contextlib.suppress(OSError):
         Path(folder).mkdir(0o700)
@@ -30,7 +31,7 @@ def _keep(idle_s: float, folder: str, use: str) -> None:
         journals = list(Path(folder).glob("outlast-undo-*"))
         if _has_agent(folder):
             used = time.monotonic()
-        elif journals and use == "process":  # an agent was killed together with its parent
+        elif journals and use == "process":  # an agent was killed before it could resume paused processes
             with contextlib.suppress(OSError):
                 os.kill(-1, signal.SIGCONT)
             for journal in journals:

@@ -135,8 +135,8 @@ class Kubectl:
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
-            # asyncio would kill only the first process, and then wait forever on the pipes that its children
-            # hold.
+            # On cancellation, asyncio would kill only the first process, and then wait forever on the pipes that its
+            # children hold. So stop the whole process group here.
             with contextlib.suppress(OSError):
                 await stop(await starting)
             raise
@@ -164,7 +164,7 @@ class Kubectl:
     async def get(self, kind: str, name: str) -> dict[str, Any]:
         if (
             name.startswith("-") or "/" in name
-        ):  # some names come from pods' variables, and must not be options
+        ):  # names can come from pods' variables, so reject any that kubectl could misread
             raise KubectlError(KubectlFailure.NOT_FOUND, f"{name!r} is not a valid {kind} name")
         return await self._object("get", kind, name, "--output=json")
 
@@ -222,7 +222,7 @@ class Kubectl:
         failure = next(
             (failure for failure, sign in _SIGNS if re.search(sign, printed)), KubectlFailure.OTHER
         )
-        # client-go logs each retry before kubectl prints the one line that matters.
+        # Drop warnings and the retries that client-go logs, to leave only kubectl's final error.
         lines = [line for line in printed.splitlines() if not re.match(r"[EWI]\d{4} |Warning: ", line)]
         detail = " ".join((" ".join(lines) or printed).split())[:MESSAGE_CHARS_MAX]
         call = " ".join([word for word in arguments if not word.startswith("-")][:3])

@@ -49,7 +49,7 @@ async def _cordons(kubectl: Kubectl) -> list[str]:
         return [f"the cordon on node {machine}" for machine in await uncordon_abandoned(kubectl)]
     except KubectlError as error:
         if error.failure is KubectlFailure.FORBIDDEN and "cannot list" in error.detail:
-            return []  # such a user cannot drain
+            return []  # a user who cannot list nodes cannot have cordoned one
         raise
 
 
@@ -57,7 +57,7 @@ async def _pods(kubectl: Kubectl) -> list[str]:
     pods = [Pod.of(document) for document in await kubectl.items("pods", f"{RELAY_LABEL}=true")]
     pods = [pod for pod in pods if pod.name.startswith(_OWN_NAMES)]
     if [pod.phase for pod in pods] == ["Running"]:
-        return []  # this command's relay
+        return []  # the only running pod is this command's own relay
     unused = await asyncio.gather(*(_is_unused(kubectl, pod) for pod in pods))
     names = [pod.name for pod, is_unused in zip(pods, unused, strict=True) if is_unused]
     for name in names:

@@ -31,10 +31,10 @@ from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS
 
 LOOPBACK: Final = "127.0.0.1"
 IDLE_S: Final = 30.0
-"""A link is closed after being unused for this long, which happens in the web interface, for example."""
+"""The seconds after which an unused link is closed. Links go idle in long-lived processes such as the web interface."""
 RETRY_S: Final = 2.0
 GIVE_UP_S: Final = 30.0
-"""If no relay could be started for this long, there is no point in waiting for the database."""
+"""The seconds for which relay starts may keep failing before Outlast stops waiting for the database."""
 TICK_S: Final = 0.1
 
 T = TypeVar("T")
@@ -87,7 +87,7 @@ class RelayLink:
         self._settings, self._kubectl = settings, settings.kubectl
         self.watch = PodWatch(self._kubectl, {"labelSelector": settings.selector}, settings.role_label)
         self.bystanders: Collection[str] = ()
-        """Pods outside the cluster that the selector also matched when a command reserved the cluster."""
+        """The pods that match the selector but are not cluster nodes, as found when a command reserved the cluster."""
         self._incidents: list[tuple[int, str]] = []
         self._sockets: dict[Destination, socket.socket] = {}
         self._served: set[Destination] = set()
@@ -159,7 +159,7 @@ class RelayLink:
                 await asyncio.shield(_in_thread(self._close()))
 
     async def pods(self) -> Mapping[str, Pod]:
-        """Return the cluster's pods by name. It needs no relay. Raises UnavailableError."""
+        """Return the cluster's pods by name. This works without a relay. Raises UnavailableError."""
         self._used_at = time.monotonic()
         return self.watch.pods if self.watch.is_current else await _in_thread(self._pods())
 
@@ -291,7 +291,8 @@ class RelayLink:
     async def _accept(
         self, to: Destination, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        with contextlib.closing(writer), contextlib.suppress(UnavailableError):  # the client sees it closed
+        # On failure, the client sees a closed connection.
+        with contextlib.closing(writer), contextlib.suppress(UnavailableError):
             if to in self._prepared:
                 relay = await self._relayed()
                 if address := await self._address(to):
@@ -306,11 +307,12 @@ class RelayLink:
         return pod.address if pod and pod.terminating else ""
 
     async def _supervise(self) -> None:
-        """Drop a relay that is lost, so that the next connection starts another. Close the link once it is idle."""
+        """Discard a lost relay, so that the next connection starts a new one. Close the link once it is idle."""
         while time.monotonic() - self._used_at < IDLE_S:
             relay = self._relay
             if relay is not None and relay.tunnel.is_lost:
-                # The relay's node may be down, and the scheduler takes most of a minute to notice that.
+                # Start the next relay on another node if possible. This node may be down, and the scheduler takes most
+                # of a minute to notice that.
                 if {pod.node for pod in self.watch.pods.values()} - {"", relay.node, *self._avoided}:
                     self._suspect = (relay.node,)
                 self._replace(None)

@@ -15,9 +15,12 @@ from outlast.run.node_logs import end_of
 from outlast.units import NS_PER_S
 
 FILE_BYTES_MAX: Final = 8 << 20
-"""When the file grows beyond this size, only its end is kept."""
+"""The size limit of the file. When the file grows beyond it, only the end is kept."""
 LINES_PER_S_MAX: Final = 100
-"""The rate limit, which applies separately to ordinary and severe lines. Logs share an event loop with the relay."""
+"""The most lines kept per second, counted separately for ordinary and severe lines.
+
+The rate is limited because copying logs shares an event loop with the relay.
+"""
 REMEMBERED_MAX: Final = 2000
 
 _SEVERE: Final = re.compile(rb'WARNING|FATAL|PANIC|CRITICAL|INFO: |"logger":"instance-manager"')

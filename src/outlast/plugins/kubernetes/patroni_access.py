@@ -53,7 +53,7 @@ class PodApiSecrets:
                 async def copied(*paths: str) -> str:
                     if not (stated := [path for path in dict.fromkeys(paths) if path]):
                         return ""
-                    # A file may lack its last newline.
+                    # The echo separates the files, because a file may lack its final newline.
                     script = 'for file; do cat "$file" || exit; echo; done'
                     command = ("sh", "-c", script, "sh", *stated)
                     text = await self.kubectl.run("exec", pod.name, "-c", self.container, "--", *command)

@@ -23,7 +23,7 @@ class KubernetesPlatform(Platform):
     spec_type = KubernetesSpec
 
     async def discover(self, request: PlatformRequest) -> KubernetesSpec:
-        """Return the cluster of ``k8s://NAMESPACE/CLUSTER``."""
+        """Discover the cluster that a ``k8s://NAMESPACE/CLUSTER`` URL names."""
         from outlast.plugins.kubernetes.discovery.cluster_file import locate  # lazy: only attach needs it
 
         _require_linux()

@@ -57,7 +57,7 @@ class Pod:
         return self.document["metadata"].get("labels") or {}
 
     def container(self, name: str) -> Mapping[str, Any]:
-        """Return the spec of a container, or of the first if none has that name."""
+        """Return the spec of the named container. Fall back to the first container if none has that name."""
         containers: list[Mapping[str, Any]] = self.document["spec"]["containers"]
         return next((container for container in containers if container["name"] == name), containers[0])
 

@@ -103,7 +103,7 @@ class PodCut(EphemeralFault):
             try:
                 current = await self._links(action.machine, held.pod, injection)
             except OutlastError:
-                continue  # the API server is unreachable, and no pod is replaced without it
+                continue  # the API server is unreachable, so no pod can be replaced meanwhile
             if current != links and current:
                 held.before = {}  # an old address may be another pod's by now
                 await held.do(self._action(action, held.pod, current))
@@ -145,7 +145,10 @@ class PodCut(EphemeralFault):
         return self.agents.peers
 
     async def _operator_addresses(self) -> list[str]:
-        """Return where CloudNativePG's operator runs. It does not fail over while it reaches a healthy primary."""
+        """Return the addresses of CloudNativePG's operator.
+
+        A partition must block them too, because the operator does not fail over while it reaches a healthy primary.
+        """
         if self.cluster.section.operator != "cloudnative-pg":
             return []
         try:
@@ -155,7 +158,7 @@ class PodCut(EphemeralFault):
                 raise
             LOG.warning("note: you may not list pods in all namespaces, so the operator is not cut off")
             return []
-        # In its node's network, the operator has the address from which the kubelet's probes come.
+        # Skip an operator on the host network: it shares its address with the kubelet, whose probes must get through.
         return [
             pod.address
             for pod in pods

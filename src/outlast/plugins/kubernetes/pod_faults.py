@@ -61,7 +61,7 @@ class PodFault(KubernetesFault):
         except KubectlError as error:
             if error.failure is KubectlFailure.FORBIDDEN:
                 raise
-            # A suite skips unavailable faults. An expired token must not make it pass in that way.
+            # A suite skips unavailable faults. Raise HostError, so that an expired token cannot make a suite pass.
             raise HostError(error.message, hint=error.hint) from error
 
     async def prepare(
@@ -112,7 +112,7 @@ class PodFault(KubernetesFault):
         return targets
 
     async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:
-        """Move the relay out of the way. A drill does this before its workload, while no client uses the relay."""
+        """Move the relay off any node that the fault affects. A drill does this before clients use the relay."""
 
     @abstractmethod
     async def _rehearse(
@@ -184,7 +184,7 @@ class PodEvict(PodFault):
                         f"{error.message} in a dry run, and allows none even when all its pods are healthy",
                         hint=error.hint,
                     ) from error
-                # The budget may allow the eviction by the time the fault is due.
+                # Do not refuse the fault, because the budget may allow the eviction by the time the fault is due.
                 steps.append(f"evict {victim} (in a dry run, {error.message})")
         return steps
 

@@ -1,4 +1,4 @@
-"""Deletes or evicts one pod, and verifies that it has stopped. Requests name its UID, to spare its replacement."""
+"""Deletes or evicts one pod, and verifies that it has stopped. Requests name the UID, so they spare a replacement."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from outlast.plugins.kubernetes.cluster import KubernetesCluster
 
 EVICT_AGAIN_S: Final = 5.0
-"""The interval of ``kubectl drain``.
+"""The seconds between eviction attempts, the same as in ``kubectl drain``.
 
-An eviction that overtakes CloudNativePG's switchover causes a smart shutdown, so a shorter one would add downtime.
+A shorter interval would add downtime: an eviction that comes before CloudNativePG's switchover causes a smart shutdown.
 """
 CONNECT_TIMEOUT_S: Final = 2.0
 _PROTOCOL_3: Final = 3 << 16

@@ -18,7 +18,7 @@ from outlast.systems.base import Cluster
 
 POSTGRES: Final = "postgres"
 _INSTANCE_MANAGER: Final = "manager"
-"""The program of CloudNativePG's instance manager."""
+"""The process name of CloudNativePG's instance manager."""
 
 
 class PodSignal(EphemeralFault):
@@ -60,7 +60,7 @@ class PodSignal(EphemeralFault):
             )
 
     async def plan(self, target: str, injection: Injection) -> MachineAction:
-        """Signal the program by name: the container's process namespace holds no other server."""
+        """Plan to signal the program by name, which is safe because the process namespace holds no other server."""
         program = self._programs[str(injection.params["process"])]
         undo = [{"signal": "SIGCONT", "to": program}] if self.lasts else []
         return MachineAction(target, [{"signal": self._signal, "to": program}], undo)

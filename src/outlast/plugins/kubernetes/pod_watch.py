@@ -1,4 +1,4 @@
-"""Follows pods with one watch of the API server."""
+"""Keeps a list of pods up to date with a single watch request to the API server."""
 
 from __future__ import annotations
 

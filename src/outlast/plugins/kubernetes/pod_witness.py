@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
 class PodWitness:
-    """Implements ``identity.Witness``. It lists the pods again, because a watch can fall behind unnoticed."""
+    """An ``identity.Witness`` for pods. It fetches a fresh pod list, because a watch can fall behind unnoticed."""
 
     def __init__(self, attached: KubernetesSpec, watch: PodWatch) -> None:
         self._attached, self._watch = attached, watch
@@ -58,5 +58,5 @@ def renamed_pods(
         f"the pods of {attached.name} have changed (removed: {', '.join(gone)}; new: {', '.join(new)})",
         hint=f"attach the cluster again with outlast attach {source}",
     )
-    error.is_skippable = False  # a suite would skip every later drill, and pass
+    error.is_skippable = False  # otherwise a suite would skip every later drill, and pass
     return error

@@ -75,7 +75,8 @@ class PolicyCut(Fault):
                 self._state.problem = await self._probe()
             except (UnavailableError, HostError) as error:
                 if isinstance(error, KubectlError) and error.failure in _NO_ACCESS:
-                    # A suite skips unavailable faults. An API server outage must not make it pass in that way.
+                    # A suite skips unavailable faults. Raise HostError, so that an API server outage cannot make a
+                    # suite pass.
                     raise HostError(error.message, hint=error.hint) from error
                 self._state.problem = error.message
         if self._state.problem:
@@ -132,7 +133,7 @@ class PolicyCut(Fault):
         return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot be used instead: {problem}")
 
     def _own_label(self, target: str, pods: Mapping[str, Pod]) -> str:
-        """Return a label whose value is the pod's name, so it is unique and survives the pod's replacement."""
+        """Return the key of a label whose value is the pod's name. It is unique and survives the pod's replacement."""
         if target not in pods or len(pods) < len(self._cluster.attached.nodes):
             raise HostError("a pod is missing, so the NetworkPolicy cannot select it")
         for key in pods[target].labels:
@@ -151,7 +152,7 @@ class PolicyCut(Fault):
         return await answering(self._state.witness[1], ways, timeout_s)
 
     async def _probe(self) -> str:
-        """Return why policies cannot be used, or "" after starting the witness."""
+        """Test whether policies work. If so, start the witness pod and return "". Otherwise return the reason."""
         if others := await self._kubectl.items("networkpolicies"):
             return (
                 f"the namespace already has the policy {others[0]['metadata']['name']}, and a new policy cannot deny "

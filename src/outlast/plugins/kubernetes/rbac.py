@@ -15,7 +15,7 @@ CONNECT: Final = "connect"
 CONTAINERS: Final = "containers"
 """The action of adding ephemeral containers.
 
-The faults that use them check for themselves, with a dry run that also passes through admission control.
+The faults that use these containers run their own check: a dry run, which also passes through admission control.
 """
 REPORTS: Final = "reports"
 """The action of collecting pod logs and Events for a run."""

@@ -135,7 +135,7 @@ class RelayPod:
             )
 
     async def _reap(self) -> bool:
-        """Have the reaper delete the pod now, and return whether it did in time."""
+        """Tell the reaper script to delete the pod now, and return whether it finished in time."""
         with self._reaper as reaper, contextlib.suppress(BrokenPipeError, TimeoutError):
             assert reaper.stdin is not None and reaper.stdout is not None
             reaper.stdin.write(b"delete\n" if self._may_exist else b"dismiss\n")
@@ -208,7 +208,7 @@ class RelayPod:
 
 
 async def delete_ended_relays(kubectl: Kubectl) -> None:
-    """Delete the relay pods that stopped by themselves, as after a laptop lost its network."""
+    """Delete the relay pods that have exited by themselves, for example after a laptop lost its network."""
     with contextlib.suppress(KubectlError):  # the relay's own start reports what is wrong
         selectors = (f"--selector={RELAY_LABEL}=true", "--field-selector=status.phase=Succeeded")
         await kubectl.run("delete", "pods", *selectors, "--wait=false")

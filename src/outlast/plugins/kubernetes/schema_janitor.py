@@ -1,4 +1,4 @@
-"""Has the janitor drop the workload's schema and role if Outlast dies.
+"""Makes the janitor drop the workload's schema and role if Outlast dies.
 
 The janitor runs this module with the lab's name as its argument.
 """
@@ -26,7 +26,7 @@ ATTEMPT_S: Final = 180.0
 
 @contextlib.asynccontextmanager
 async def schema_guarded(cluster: AttachedServers) -> AsyncIterator[None]:
-    """Have the schema dropped if this process dies within a with block, or cannot drop it at the end."""
+    """Make the janitor drop the schema if this process dies within a with block, or if the schema remains after it."""
     undo = janitor.register(
         f"drop the schema {LOAD_NAME} of {cluster.lab.name}",
         [sys.executable, "-P", "-m", "outlast.plugins.kubernetes.schema_janitor", cluster.lab.name],

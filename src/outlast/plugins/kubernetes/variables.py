@@ -33,11 +33,11 @@ class Variables(dict[str, PodVariable]):
     """The variables of a container, by their names in upper case."""
 
     def first(self, *names: str) -> PodVariable | None:
-        """Return the first of these that is defined."""
+        """Return the first of the named variables that is defined, or None."""
         return next((self[name] for name in names if name in self), None)
 
     def text(self, *names: str) -> str:
-        """Return the value of the first of these that is defined, or ""."""
+        """Return the value of the first of the named variables that is defined, or ""."""
         found = self.first(*names)
         return (found.value or "") if found else ""
 
@@ -79,8 +79,8 @@ async def read_variables(kubectl: Kubectl, pod: Pod, container: str, wanted: str
     """Return a container's variables, including the values from the Secrets and ConfigMaps that are readable.
 
     Args:
-        wanted: A regular expression for the names of interest. A Secret that only other ``env`` entries refer
-            to is not read.
+        wanted: A regular expression for the variable names of interest. A Secret is not read if only ``env`` entries
+            with other names refer to it.
     """
     spec = pod.container(container)
     references = {reference for entry in spec.get("envFrom") or () for reference in _references(entry, "Ref")}

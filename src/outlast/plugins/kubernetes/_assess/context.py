@@ -1,4 +1,4 @@
-"""What the Kubernetes cluster behind a context offers a scratch copy. Reading it changes nothing."""
+"""Reads the facts about a Kubernetes context that are needed to plan a scratch copy. Nothing is changed."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.operators.base import dig
 
 SCRATCH_LABEL: Final = "outlast-scratch"
-"""Marks a namespace that an assessment has created."""
+"""The label on each namespace that an assessment has created."""
 _STATIC: Final = "kubernetes.io/no-provisioner"
 _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 
 
 @dataclass(frozen=True, slots=True)
 class ContextFacts:
-    """A test cluster.
+    """Facts about the Kubernetes cluster in which a scratch copy will run.
 
     Attributes:
-        version: The operator's, or "" if that is unknown.
+        version: The version of the CloudNativePG operator, or "" if it is unknown.
         provisioned: For each storage class, whether it creates new volumes. "" stands for the default class.
         workers: How many nodes are not part of the control plane.
         leftovers: The scratch namespaces of other assessments.
@@ -38,7 +38,10 @@ class ContextFacts:
 
 
 async def read_context(context: str) -> ContextFacts:
-    """Return the facts. Raises UnavailableError unless the cluster answers and has the operator."""
+    """Read the facts about a context.
+
+    Raises UnavailableError if the Kubernetes cluster does not respond, or if CloudNativePG is not installed.
+    """
     kubectl = Kubectl(context, "")
     leftovers = await kubectl.items("namespaces", SCRATCH_LABEL)
     if await kubectl.find("customresourcedefinition", CLUSTERS) is None:

@@ -17,16 +17,16 @@ from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_
 from outlast.systems.assessment import FailureMode
 
 BEYOND_NAMESPACE: Final = ("node_drain", "node_partition", "kubelet_partition", "operator_stop")
-"""The faults that the user must allow by name."""
+"""The faults that affect more than the database's namespace. The user must allow each of them by name."""
 
 _CLIENTS: Final = 2
 _RECOVERY_S: Final = 180.0
 _POD_RESTART_S: Final = 120
 """A generous time for an operator to replace one pod."""
 _ONSET_S: Final = 5
-"""By then the clients have noticed a fault, so the run waits until they work again or the limit has passed."""
+"""The seconds in which the clients notice a fault. The run then waits for them to recover, up to a limit."""
 _AFTERWARDS_S: Final = 15
-"""How long the workload goes on after that wait, unless the cluster is healthy sooner."""
+"""The seconds for which the workload continues after the clients have recovered, unless the cluster heals sooner."""
 _OPERATOR_DOWN_S: Final = 20
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (
@@ -37,11 +37,11 @@ _NEEDS_OPERATOR: Final = "CloudNativePG cannot fail over, or replace a pod, whil
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureList:
-    """The list for one cluster.
+    """Builds the list of failures that an assessment tests on one cluster.
 
     Attributes:
-        failover_s: The longest time from the end of the primary's server until another one serves.
-        cloudnative: The settings, if CloudNativePG runs the cluster.
+        failover_s: The longest time from when the primary stops until a new primary serves clients.
+        cloudnative: The cluster's CloudNativePG settings, or None if CloudNativePG does not run the cluster.
     """
 
     nodes: int
@@ -51,7 +51,7 @@ class FailureList:
 
     @classmethod
     def of_cloudnative(cls, spec: ClusterSpec) -> FailureList:
-        """Return the list for a cluster of the system ``cloudnative-pg``."""
+        """Return the failure list for a cluster of the system ``cloudnative-pg``."""
         settings = ClusterSettings.of(spec)
         return cls(
             nodes=len(spec.nodes),
@@ -61,7 +61,7 @@ class FailureList:
         )
 
     def failures(self) -> Iterator[FailureMode]:
-        """Yield the failures. Those beyond the namespace come last."""
+        """Yield the failures to test. Failures that affect more than the namespace come last."""
         if self.has_pooler:
             yield self._survived(
                 "pooler-lost", "A pod of the pooler is lost", step("pooler_delete", "primary", 0)
@@ -85,7 +85,7 @@ class FailureList:
         yield from self._beyond_namespace()
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield what a user would expect and the list leaves out."""
+        """Yield the failures that a user might expect but that are not tested, each with the reason."""
         if self.nodes == 1:
             yield UntestedItem(
                 "A switchover, a drain, and the failures of a standby", "there is only one instance"
@@ -135,7 +135,7 @@ class FailureList:
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _partition(self) -> FailureMode:
-        """The workload outlasts the failover, so that clients can write to both sides."""
+        """Return a partition of the primary. The workload outlasts the failover, so clients can write to both sides."""
         title = "The primary's pod is cut off from everything but its clients"
         cut = step("net_partition", "primary", "after_failover")
         longest_s = self.failover_s + self.detection_s + _AFTERWARDS_S
@@ -150,7 +150,7 @@ class FailureList:
         lost = step("node_partition", "primary", "after_failover", kill=True)
         failure = self._failure("node-lost", "The primary's node is lost", [lost], longest_s)
         yield replace(failure, needs_failover=True, extra_outage_s=self.detection_s)
-        # Nothing happens until Kubernetes has marked the node as lost.
+        # The fault must outlast NODE_LOSS_S, because nothing happens until Kubernetes has marked the node as lost.
         silent = step("kubelet_partition", "primary", NODE_LOSS_S + _ONSET_S)
         title = "The kubelet on the primary's node loses the API server"
         failure = self._failure(
@@ -185,7 +185,11 @@ class FailureList:
         pinned: bool = False,
         **checks: float,
     ) -> FailureMode:
-        """Return a failure whose workload ends once the cluster has recovered, or after ``longest_s`` and that wait."""
+        """Return a failure mode with a drill that runs ``steps``.
+
+        The workload ends once the cluster has recovered. At the latest, it ends after ``longest_s`` plus the wait for
+        the clients to recover.
+        """
         document: Step = {
             "name": name,
             "title": title,

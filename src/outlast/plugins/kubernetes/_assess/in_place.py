@@ -35,7 +35,7 @@ _NO_REVIEW: Final = "there is no review of this cluster; pass its manifest to ou
 
 
 class KubernetesInPlace(InPlace, KubernetesPlace):
-    """Runs the Kubernetes list, as far as the user has allowed it."""
+    """Tests the Kubernetes failures on the user's running cluster, skipping those that the user has not allowed."""
 
     @classmethod
     async def read(cls, cluster: AttachedCluster, request: PlaceRequest) -> RunningDeployment:
@@ -69,7 +69,7 @@ class KubernetesInPlace(InPlace, KubernetesPlace):
         )
 
     def obstacle(self, failure: FailureMode) -> str:
-        """A fault that reaches beyond the namespace must be allowed by its name."""
+        """Return why a failure cannot run here, or "". A fault beyond the namespace must be allowed by name."""
         cluster = self.cluster()
         if len(cluster.spec.nodes) == 1:
             return "no standby could take over from your only instance; assess a copy with --kubernetes"

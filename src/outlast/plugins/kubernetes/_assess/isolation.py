@@ -1,6 +1,7 @@
 """Turns the user's resources into a copy that cannot reach production.
 
-A key is kept only if it is known to be safe, so that a field of a newer operator cannot open a way out.
+A key is kept only if it is known to be safe, so that a field added by a newer operator cannot give the copy access to
+production.
 """
 
 from __future__ import annotations
@@ -82,7 +83,7 @@ _ACCESS_KEYS: Final = (
     *("env", "envFrom", "volumes", "volumeMounts", "ports", "hostAliases", "imagePullSecrets"),
     *("serviceAccountName", "automountServiceAccountToken", "priorityClassName"),
 )
-"""The keys of a pooler's pod or container whose absence changes no downtime."""
+"""The keys of a pooler's pod or container that grant outside access. Removing them does not affect downtime."""
 _CLAIM_KEPT: Final = (
     "accessModes",
     "resources",
@@ -95,9 +96,9 @@ _SCRIPTS: Final = ("postInitSQL", "postInitApplicationSQL", "postInitTemplateSQL
 _HARMLESS_VARIABLE: Final = re.compile(r"TZ|LANG|LC_[A-Z]+|GO[A-Z]+|MALLOC_[A-Z_]+|LD_LIBRARY_PATH")
 _OPERATOR_ANNOTATION: Final = re.compile(r"(alpha\.)?cnpg\.io/")
 _STEERING_ANNOTATION: Final = re.compile(r"cnpg\.io/(hibernation|fencedInstances|podPatch|reconcil)")
-"""These stop the operator or the servers, or can change anything in a pod."""
+"""Matches the annotations that stop the operator or the servers, or that can change anything in a pod."""
 _ACTIVE_LABEL: Final = re.compile(r"identity|aadpodid|inject|istio|velero|backup|argocd|fluxcd")
-"""Labels to which another controller reacts. The others stay, because placement rules may select them."""
+"""Matches the labels that other controllers react to. Other labels are kept, as placement rules may select them."""
 _OUTSIDE_LOGIN: Final = re.compile(r"\s(ldap|radius|oauth|gss|pam)(\s|$)")
 _REACHES_OUT: Final = re.compile(
     r"dblink\w*\s*\(|create\s+(subscription|server)|\b(to|from)\s+program|\w+://|\bhost\s*=|language\s+\w+u\b",
@@ -109,7 +110,7 @@ _OUTSIDE_PARAMETER: Final = re.compile(r"\w+://|\bhost\s*=")
 
 @dataclass(frozen=True, slots=True)
 class IsolatedResources:
-    """What the copy consists of, in the order in which to apply it, and how that differs from the user's files."""
+    """The resources of the copy, in the order in which to apply them, and their differences from the user's files."""
 
     resources: list[dict[str, Any]]
     differences: tuple[LabDifference, ...]
@@ -168,7 +169,7 @@ def _isolate_cluster(cluster: ResourceCopy) -> None:
         if _OUTSIDE_PARAMETER.search(str(cluster.get(*parameter))):
             cluster.remove(parameter, _LEFT_OUT)
     for script in _SCRIPTS:
-        # SQL can lower synchronous_commit for a role or a database.
+        # Removing SQL is a decisive difference, because SQL can lower synchronous_commit for a role or a database.
         initdb = ("spec", "bootstrap", "initdb")
         cluster.remove_where(
             (*initdb, script), lambda sql: _REACHES_OUT.search(str(sql)), _LEFT_OUT, decisive=True
@@ -243,7 +244,7 @@ def _use_new_volumes(cluster: ResourceCopy, provisioned: Mapping[str, bool]) -> 
 
 
 def _resolve_image(cluster: ResourceCopy, manifest: UserManifest) -> None:
-    """Name the image directly if its catalog is in the files, because catalogs are not applied."""
+    """Replace a catalog reference with the image's name if the catalog is in the files. Catalogs are not applied."""
     path = ("spec", "imageCatalogRef")
     kind, name, major = (cluster.get(*path, key) for key in ("kind", "name", "major"))
     for catalog in (found for found in manifest.beside_cluster(kind) if found.name == name):
@@ -285,7 +286,10 @@ def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[Resource
 
 
 def _note_untested_commits(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
-    """Note SQL that lowers synchronous_commit for a role, a database or a function that the clients do not use."""
+    """Record a difference for SQL that lowers synchronous_commit only for writes that the workload does not make.
+
+    An example is SQL for a role, a database or a function that Outlast's clients do not use.
+    """
     initdb = ("spec", "bootstrap", "initdb")
     database = re.escape(str(cluster.get(*initdb, "database") or "app"))
     owner = re.escape(str(cluster.get(*initdb, "owner") or "")) or database

@@ -1,4 +1,4 @@
-"""The user's manifests: the Cluster to assess, what belongs to it, and the same with a fix."""
+"""Reads the user's manifests, finds the Cluster to assess and its related resources, and applies fixes to them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ _ONLY_REVIEWED: Final = ("acid.zalan.do", "postgres-operator.crunchydata.com", "
 
 @dataclass(frozen=True)
 class UserManifest:
-    """Some files. chosen: the Cluster to assess, as NAME or NAMESPACE/NAME, or None for the only one."""
+    """The user's manifest files.
+
+    Attributes:
+        chosen: The Cluster to assess, as NAME or NAMESPACE/NAME. None means that the files must define only one.
+    """
 
     sources: Sequence[Source]
     chosen: str | None = None
@@ -53,7 +57,7 @@ class UserManifest:
 
     @cached_property
     def cluster(self) -> ManifestResource:
-        """The Cluster. Raises ConfigError unless there is exactly one."""
+        """The Cluster to assess. Raises ConfigError unless exactly one Cluster matches ``chosen``."""
         clusters = [found for found in self.resources if (found.group, found.kind) == (GROUP, "Cluster")]
         if not clusters:
             raise self._no_cluster()
@@ -98,7 +102,7 @@ class UserManifest:
 
     @property
     def write_pooler(self) -> ManifestResource | None:
-        """The first Pooler that leads to the primary. The clients connect through it."""
+        """The first Pooler that routes to the primary, or None. The clients connect through this Pooler."""
         return next((pooler for pooler in self.poolers if pooler.get("spec", "type") in (None, "rw")), None)
 
     def beside_cluster(self, kind: str) -> Iterator[ManifestResource]:
@@ -109,14 +113,14 @@ class UserManifest:
                 yield found
 
     def edits_for(self, path: KeyPath, value: Any) -> dict[KeyPath, Any]:
-        """Return what to write to give a setting a value. The entries that a list already has stay as they are."""
+        """Return the edits, by path, that set a setting to ``value``. Existing list entries are left alone."""
         stated = self.cluster.get(*path)
         if not (stated and isinstance(stated, list) and isinstance(value, list)):
             return {path: value}
         return {(*path, index): entry for index, entry in enumerate(value) if entry not in stated}
 
     def with_values(self, values: Mapping[KeyPath, Any]) -> UserManifest:
-        """Return the files with values of the Cluster set. Raises NotEditableError."""
+        """Return a copy of the manifest in which the Cluster has these values. Raises NotEditableError."""
         if not values:
             return self
         edited = [
@@ -128,7 +132,7 @@ class UserManifest:
         return UserManifest(edited, self.chosen)
 
     def patch_to(self, fixed: UserManifest) -> list[ConfigChange]:
-        """Return the diffs that lead to other texts. Standard input has none. Raises NotEditableError."""
+        """Return a diff for each file that differs in ``fixed``, except standard input. Raises NotEditableError."""
         return [
             ConfigChange(
                 relative_name(old.file), unified_diff(old.file, old.text.encode(), new.text.encode()).text
@@ -163,7 +167,7 @@ def _full_name(resource: ManifestResource) -> str:
 
 
 def _read(file: str) -> Source:
-    """Read a file with its own line ends, so that a patch applies to it."""
+    """Read a file without converting its line endings, so that a generated patch applies to it."""
     if Path(file).is_dir():
         raise ConfigError(
             "--kubernetes takes files, because a directory may hold overlays or templates",

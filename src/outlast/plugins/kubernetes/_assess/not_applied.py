@@ -10,14 +10,18 @@ from outlast.plugins._deployment.formats.manifests import ManifestResource
 from outlast.plugins.kubernetes._assess.manifest import UserManifest
 
 _POLICY_KINDS: Final = ("NetworkPolicy", "PodDisruptionBudget", "LimitRange", "ResourceQuota")
-"""The endings of the kinds that can block replication, the operator, an eviction or a new pod."""
+"""The suffixes of the resource kinds that can block replication, the operator, an eviction or a new pod."""
 _SELECTOR_KEYS: Final = ("podSelector", "endpointSelector", "selector")
 _OPERATOR_LABELS: Final = ("cnpg.io/", "role")
-"""The beginnings of the labels whose values differ between a cluster's pods."""
+"""The prefixes of the labels whose values differ between a cluster's pods."""
 
 
 def not_applied(manifest: UserManifest, applied: Collection[ManifestResource]) -> Iterator[LabDifference]:
-    """Yield a decisive difference for each resource that may affect the copy's pods, and one for each other kind."""
+    """Yield the differences for the resources that are not applied to the copy.
+
+    Each resource that may affect the copy's pods gets a decisive difference. The remaining resources get one difference
+    for each kind.
+    """
     kinds = dict.fromkeys(found.kind for found in manifest.resources)
     policies = [
         found
@@ -41,7 +45,7 @@ def _difference(resource: ManifestResource, yours: str, lab: str, *, decisive: b
 
 
 def _may_affect(resource: ManifestResource, cluster: ManifestResource) -> bool:
-    if resource.kind == "Service":  # one that names an instance does not follow a failover
+    if resource.kind == "Service":  # a Service that selects one instance does not follow a failover
         return str(resource.get("spec", "selector", "cnpg.io/instanceName")).startswith(f"{cluster.name}-")
     if not resource.kind.endswith(_POLICY_KINDS):
         return False

@@ -1,4 +1,4 @@
-"""What assessing a scratch copy and assessing in place have in common in Kubernetes."""
+"""The Kubernetes code that is shared by assessments on a scratch copy and assessments in place."""
 
 from __future__ import annotations
 
@@ -21,17 +21,20 @@ from outlast.systems.assessment import FailureMode
 
 NODE_CUTS: Final = ("node_partition", "kubelet_partition")
 _REROUTING_S: Final = 15.0
-"""Within this time after a promotion, the Service leads to the new primary. The outage then has its true length."""
+"""The seconds that a Service needs after a promotion to route to the new primary.
+
+A fault is kept for this long after the promotion, so that healing it does not shorten the measured outage.
+"""
 
 
 class KubernetesPlace(AttachedPlace, ABC):
-    """Runs the Kubernetes list on an attached lab."""
+    """The base class of the places that test the Kubernetes failures on an attached cluster."""
 
     overhead_s = 15.0
 
     @abstractmethod
     def failure_list(self, spec: ClusterSpec) -> FailureList:
-        """Return the list for a cluster."""
+        """Return the failures to test on a cluster."""
 
     @abstractmethod
     def obstacle(self, failure: FailureMode) -> str:
@@ -44,7 +47,7 @@ class KubernetesPlace(AttachedPlace, ABC):
         return cluster
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the list. Leaving out any failure rules out a pass."""
+        """Return the failures, marking those that cannot run here as excluded. An exclusion rules out a pass."""
         return [
             ExcludedFailure(failure, reason, shortens_list=True)
             if (reason := self.obstacle(failure))
@@ -56,13 +59,16 @@ class KubernetesPlace(AttachedPlace, ABC):
         return list(self.failure_list(spec).untested())
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Keep a fault until the failover has ended, even beyond the RTO: only then do lost writes show."""
+        """Run a failure. A fault lasts until the failover ends, even beyond the RTO, or lost writes would not show."""
         if run.failure.needs_failover:
             run = replace(run, model_s=run.model_s + self.failure_list(run.spec).detection_s)
         return await super().run(run)
 
     async def primary_for(self, run: PlacedRun) -> str:
-        """Also wait for the operator, and first move the primary off a node that must not be cut off."""
+        """Wait until the cluster is healthy, and return the primary.
+
+        If the run cuts off a Kubernetes node and the primary's node must be spared, switch over to another node first.
+        """
         primary = await self.settled_primary()
         if not any(step.fault in NODE_CUTS for step in run.drill.timeline):
             return primary
@@ -98,7 +104,10 @@ def wide_faults(failure: FailureMode) -> list[str]:
 
 
 async def _spared_machines(cluster: KubernetesCluster) -> dict[str, str]:
-    """Return what else each such Kubernetes node runs. The loss of the operator is a failure of its own."""
+    """Return the Kubernetes nodes that must not be cut off, each with the component that it runs.
+
+    These are the control plane's nodes and the operator's only node. Losing the operator is tested separately.
+    """
     nodes = await cluster.kubectl.items("nodes")
     spared = {node["metadata"]["name"]: "the control plane" for node in nodes if is_control_plane(node)}
     if cluster.section.operator == "cloudnative-pg":

@@ -13,11 +13,11 @@ from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.formats.manifests import ManifestResource
 
 _VARIABLE: Final = re.compile(r"\$\{[A-Za-z_]\w*(?:[:=-][^}]*)?\}|\{\{.*?\}\}")
-"""What Flux, envsubst or a template would have replaced."""
+"""Matches a placeholder that Flux, envsubst or a template engine should have replaced."""
 
 
 class ResourceCopy:
-    """A resource to edit. Of its metadata, ``data`` has only the name, the labels and the annotations."""
+    """An editable copy of a resource. The metadata in ``data`` keeps only the name, the labels and the annotations."""
 
     def __init__(self, original: ManifestResource) -> None:
         self.original = original
@@ -43,7 +43,7 @@ class ResourceCopy:
         return value
 
     def entries(self, *path: str | int) -> list[Path]:
-        """Return the paths of a list's items or a mapping's keys, the last first, so that each can be removed."""
+        """Return the paths of a list's items or a mapping's keys, in reverse order so that removal keeps them valid."""
         value = self.get(*path)
         if not isinstance(value, list | dict):
             return []
@@ -65,7 +65,7 @@ class ResourceCopy:
         )
 
     def remove(self, path: Path, instead: str, *, decisive: bool = False) -> None:
-        """Remove a setting if it is there. An empty one makes no difference."""
+        """Remove a setting if it exists, and record the difference unless the setting was empty or false."""
         if (value := self.get(*path)) is not None:
             del self.get(*path[:-1])[path[-1]]
             if value:
@@ -74,13 +74,13 @@ class ResourceCopy:
     def remove_where(
         self, path: Path, is_unsafe: Callable[[Any], object], instead: str, *, decisive: bool = False
     ) -> None:
-        """Remove some items of a list, or some keys of a mapping. is_unsafe gets the item, or the key."""
+        """Remove each item of a list, or each key of a mapping, for which ``is_unsafe`` returns true."""
         for entry in self.entries(*path):
             if is_unsafe(entry[-1] if isinstance(entry[-1], str) else self.get(*entry)):
                 self.remove(entry, instead, decisive=decisive)
 
     def keep_only(self, path: Path, keys: Collection[str], instead: str, *, decisive: bool = False) -> None:
-        """Remove all other keys of a mapping."""
+        """Remove every key of the mapping at ``path`` that is not in ``keys``."""
         self.remove_where(
             path, lambda key: not isinstance(key, str) or key not in keys, instead, decisive=decisive
         )
@@ -88,7 +88,7 @@ class ResourceCopy:
     def refuse_variables(self) -> None:
         """Raise ConfigError for a value that has yet to be substituted."""
         for path, text in _texts(self.data, ()):
-            is_sql = any(str(key).startswith("postInit") for key in path)  # an array looks like a template
+            is_sql = any(str(key).startswith("postInit") for key in path)  # SQL arrays look like templates
             if not is_sql and (found := _VARIABLE.search(text)):
                 raise ConfigError(
                     f"{found[0][:40]} has not been substituted",

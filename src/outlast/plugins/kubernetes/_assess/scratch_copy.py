@@ -1,4 +1,4 @@
-"""The running copy of a manifest: a namespace of its own, and an attached lab with the same name."""
+"""The running copy of a manifest: a dedicated namespace, and an attached lab with the same name."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ _APPLY_TIMEOUT_S: Final = 60.0
 _REMOVAL_TIMEOUT_S: Final = 120.0
 _VOLUME_TIMEOUT_S: Final = 20.0
 _POD_SECURITY: Final = {"pod-security.kubernetes.io/enforce": "privileged"}
-"""Partitions and kills need an ephemeral container with capabilities."""
+"""The label that makes the namespace privileged. Partitions and kills need ephemeral containers with capabilities."""
 
 
 class ScratchCopy:
-    """Creates one namespace, and removes it. If Outlast is killed, the janitor does that.
+    """Creates and removes the namespace of one copy. If Outlast is killed, the janitor process removes it.
 
     Args:
-        options: Those of ``outlast attach``, including the context.
-        grants: What the user has allowed beyond the namespace.
+        options: The options for ``outlast attach``, including the context.
+        grants: The ``--allow`` values for the faults that affect more than the namespace.
     """
 
     def __init__(
@@ -64,7 +64,7 @@ class ScratchCopy:
         try:
             await self._kubectl.create({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
         except KubectlError as error:
-            if error.failure in (KubectlFailure.FORBIDDEN, KubectlFailure.CONFLICT):  # it is not Outlast's
+            if error.failure in (KubectlFailure.FORBIDDEN, KubectlFailure.CONFLICT):  # not our namespace
                 self._dismiss_janitor()
             raise
         for resource in (manifest.cluster, *manifest.poolers):
@@ -81,7 +81,7 @@ class ScratchCopy:
                 raise ConfigError(reason, file=resource.file, line=resource.line_of("kind")) from None
 
     async def apply(self, manifest: UserManifest, resources: Sequence[dict[str, Any]]) -> None:
-        """Apply resources, wait until the operator has carried that out, and attach. Raises OutlastError."""
+        """Apply resources, wait until the operator has started them, and attach to the copy. Raises OutlastError."""
         await self._relay.aclose()
         await self._apply(resources)
         poolers = [pooler.name for pooler in manifest.poolers]
@@ -110,7 +110,7 @@ class ScratchCopy:
             await self._await_deletion(volumes)
 
     async def _await_deletion(self, volumes: Sequence[str]) -> None:
-        """Warn of volumes that their provisioner does not delete."""
+        """Wait for the volumes to be deleted, and warn if their provisioner does not delete them in time."""
         if not volumes:
             return
         names = [f"persistentvolume/{name}" for name in volumes]
@@ -129,7 +129,7 @@ class ScratchCopy:
         await self._kubectl.run("apply", "--filename=-", *options, stdin=listed, timeout_s=_APPLY_TIMEOUT_S)
 
     async def _release_volumes(self) -> list[str]:
-        """Have the copy's new volumes deleted with it, even if their class retains volumes. Return their names."""
+        """Set the reclaim policy of the copy's new volumes to Delete, and return the names of those volumes."""
         released = []
         for claim in await self._kubectl.items("persistentvolumeclaims"):
             name = dig(claim, "spec.volumeName")
@@ -150,7 +150,7 @@ class ScratchCopy:
         return released
 
     async def _attach(self, manifest: UserManifest) -> None:
-        """The clients log in as the database's owner, so that the settings of that role and database apply."""
+        """Attach to the copy as the database's owner, so that the settings of that role and database apply."""
         name = manifest.cluster.name
         options = {**self._options, "secret": f"{name}-app"}
         if pooler := manifest.write_pooler:
@@ -168,7 +168,7 @@ class ScratchCopy:
         await self._relay.enter_async_context(cluster.keeping_relay())
 
     async def _grant_monitoring(self, cluster: str, user: str) -> None:
-        """Let the probes see replication."""
+        """Grant pg_monitor to ``user``, so that Outlast's probes can read the replication status."""
         primary = dig(await self._kubectl.get(CLUSTERS, cluster), "status.currentPrimary")
         psql = ("psql", "-Xq", "--set=ON_ERROR_STOP=1", f"--set=owner={user}")
         statement = b'SET synchronous_commit = local; GRANT pg_monitor TO :"owner";'

@@ -1,4 +1,4 @@
-"""``outlast assess FILE --kubernetes CONTEXT``: the failures happen on a copy, in a namespace of its own."""
+"""``outlast assess FILE --kubernetes CONTEXT``: tests the failures on a copy in a dedicated namespace."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _RENDERED: Final = (
 async def scratch_place(
     manifest: UserManifest, context: str, allow: Sequence[str], request: PlaceRequest
 ) -> AsyncIterator[KubernetesPlace]:
-    """Plan a copy, and remove it after a with block if it was started. Raises OutlastError."""
+    """Yield the place for a copy that has not started yet, and remove the copy afterwards. Raises OutlastError."""
     if not context.strip():
         raise ConfigError("must name a context", key="--kubernetes", hint="see kubectl config get-contexts")
     grants = _grants(allow)
@@ -61,7 +61,7 @@ async def scratch_place(
 
 
 def _checked_settings(manifest: UserManifest) -> dict[str, Any]:
-    """Return the Cluster's settings. Raises ConfigError for one with which no list can be made."""
+    """Return the Cluster's settings. Raises ConfigError if a numeric setting is not an integer or is out of range."""
     cluster = manifest.cluster
     stated = stated_settings(cluster.data)
     for path, default in stated_settings({}).items():
@@ -79,7 +79,7 @@ def _checked_settings(manifest: UserManifest) -> dict[str, Any]:
 
 
 def _attach_options(request: PlaceRequest) -> dict[str, str]:
-    """Return what ``--set`` says about attaching the copy. Raises ConfigError."""
+    """Convert the ``--set`` values to options for attaching the copy. Raises ConfigError."""
     options = {}
     for setting in request.settings:
         key, _, value = setting.partition("=")
@@ -147,7 +147,7 @@ class _ManifestCopyPlace(KubernetesPlace):
         files = tuple(source.file for source in manifest.sources)
         self._copy = self._new_copy()
         self._applied: Mapping[str, object] | None = None
-        """The fix that the copy has, or None if it has to be replaced."""
+        """The fix that is applied to the running copy, or None if the copy has not started or must be replaced."""
         super().__init__(
             self._copy.name, AssessedCluster(spec, tuple(warnings), files, self._changes), {}, request
         )
@@ -168,7 +168,7 @@ class _ManifestCopyPlace(KubernetesPlace):
         return FailureList.of_cloudnative(spec)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the list. Raises UnavailableError for a fix that cannot be written into the manifest."""
+        """Return the failures to test. Raises UnavailableError if the fix cannot be written into the manifest."""
         self._fixed(ClusterSettings.of(spec).fix)
         return [
             replace(failure, is_optional=True) if isinstance(failure, ExcludedFailure) else failure
@@ -196,7 +196,7 @@ class _ManifestCopyPlace(KubernetesPlace):
             raise PlaceUnusableError(error.message, hint=error.hint) from error
 
     async def primary_for(self, run: PlacedRun) -> str:
-        """Give the copy the run's fix, and replace a copy that a failure has damaged."""
+        """Apply the run's fix and return the primary. A copy that an earlier failure damaged is replaced first."""
         if self._applied is not None:
             try:
                 await self.settled_primary()
@@ -220,7 +220,7 @@ class _ManifestCopyPlace(KubernetesPlace):
         return ScratchCopy(options, self._grants, self.request.progress)
 
     async def _change_to(self, fix: Mapping[str, object]) -> None:
-        # Undoing a fix could leave its traces, such as a further instance.
+        # Start a fresh copy rather than undo a fix, which could leave traces such as an extra instance.
         if self._applied is None or not self._applied.keys() <= fix.keys():
             await self._copy.remove()
             self._copy = self._new_copy()
@@ -243,7 +243,7 @@ class _ManifestCopyPlace(KubernetesPlace):
         )
 
     def _fixed(self, fix: Mapping[str, object]) -> UserManifest:
-        """Return the user's files with a fix. Raises UnavailableError."""
+        """Return the user's manifest with a fix applied. Raises UnavailableError."""
         values: dict[KeyPath, Any] = dict(self._corrections) if REVIEW_KEY in fix else {}
         for setting, value in fix.items():
             if setting != REVIEW_KEY:

@@ -1,4 +1,4 @@
-"""Waits until the operator has started a Cluster and its Poolers, and explains why it has not."""
+"""Waits until the operator has started a Cluster and its Poolers, and reports the cause if they do not start."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from outlast.plugins.kubernetes.operators.base import dig
 from outlast.plugins.kubernetes.pod import Pod
 
 _TIMEOUT_S: Final = 600.0
-"""The nodes may have to pull images."""
+"""The seconds allowed for the start. It is long because the nodes may have to pull images."""
 _STUCK_S: Final = 60.0
 """How long a pod may fail or stay unscheduled. An autoscaler or a provisioner may need that time."""
 _STEADY_S: Final = 6.0
-"""The operator reports a changed Cluster as healthy until it has noticed the change."""
+"""The seconds for which a Cluster must stay healthy. The status is stale until the operator notices a change."""
 _POLL_S: Final = 3.0
 _STUCK: Final = (
     "Unschedulable",
@@ -38,7 +38,7 @@ _LOG_LINES: Final = 3
 async def wait_until_started(
     kubectl: Kubectl, cluster: str, poolers: Sequence[str], progress: Callable[[str], None]
 ) -> None:
-    """Return once everything has been ready for a moment. Raises UnavailableError."""
+    """Wait until the Cluster and its Poolers have been ready for ``_STEADY_S``. Raises UnavailableError."""
     began_ns = unhealthy_ns = unstuck_ns = now_ns()
     reported = ""
     while True:

@@ -41,7 +41,7 @@ _MORE_INSTANCES: Final = "Each further instance needs its own pod and volume."
 
 
 def remedies(settings: ClusterSettings, symptom: ObservedSymptom) -> list[Remedy]:
-    """Return those that would change a setting, the smallest first."""
+    """Return the remedies for a symptom, smallest first. Settings that already have the value are left out."""
     if symptom.kind is FindingKind.LOST_WRITES:
         offered = list(_durable(settings))
     elif symptom.kind is FindingKind.TWO_WRITERS:
@@ -58,7 +58,7 @@ def remedies(settings: ClusterSettings, symptom: ObservedSymptom) -> list[Remedy
 
 
 def _durable(settings: ClusterSettings) -> Iterator[Remedy]:
-    """Yield synchronous replication that never falls back, and that one lost instance does not block."""
+    """Yield a remedy that makes synchronous replication mandatory, with enough instances to lose one standby."""
     number = settings[keys.SYNC_NUMBER] or 1
     change: dict[str, object] = {
         keys.SYNC_METHOD: settings[keys.SYNC_METHOD] or "any",

@@ -1,4 +1,4 @@
-"""The section ``cloudnative`` of an assessed cluster. Every command imports this module, so it stays small."""
+"""Defines the ``cloudnative`` section of an assessed cluster. Every command imports this module, so keep it small."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The system that an assessment asks about a CloudNativePG cluster. No lab can run it."""
+"""The system ``cloudnative-pg``, which gives an assessment its timings, log rules and remedies. No lab can run it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _NO_LAB: Final = "CloudNativePG runs only in Kubernetes; use outlast assess FILE
 
 
 class UnstartedCluster:
-    """Tells an assessment the downtime that a Cluster's settings allow. The runs use an attached cluster."""
+    """A stand-in cluster that only provides the downtime that the settings allow. Runs use an attached cluster."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         self.lab, self.spec = lab, spec
@@ -64,7 +64,7 @@ class CloudNativeSystem(System[UnstartedCluster]):
         return {"CloudNativePG": version} if version else {}
 
     def log_rules(self) -> list[Path]:
-        """Return the operator's rules, and then PostgreSQL's."""
+        """Return the log rule files of the operator, followed by those of PostgreSQL."""
         return [*super().log_rules(), *system("streaming").log_rules()[-1:]]
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:

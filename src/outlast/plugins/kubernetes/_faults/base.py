@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from outlast.plugins.kubernetes.cluster import KubernetesCluster
 
 POLL_S: Final = 1.0
-"""Each poll starts a kubectl, which takes a tenth of a second of CPU."""
+"""The seconds between polls. Each poll starts a kubectl process, which takes a tenth of a second of CPU."""
 
 
 class KubernetesFault(Fault):
@@ -23,12 +23,12 @@ class KubernetesFault(Fault):
     probe_s = 5.0
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """The fault requires a cluster that runs in Kubernetes."""
+        """Return why the fault is unavailable if the cluster does not run in Kubernetes, otherwise None."""
         if hasattr(cluster, "kubectl"):
             return None
         return "it requires a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
 
 
 def in_kubernetes(cluster: Cluster) -> KubernetesCluster:
-    """Return a cluster for which ``unavailable_reason`` has found no obstacle, with its full type."""
+    """Cast a cluster that has passed ``unavailable_reason`` to ``KubernetesCluster``."""
     return cast("KubernetesCluster", cluster)

@@ -58,7 +58,7 @@ class NodeCut(KubernetesFault):
         """Return the batch that creates the table."""
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Move the relay away and start the agent, before the workload starts."""
+        """Move the relay off the target's Kubernetes node and start the agent there, before the workload starts."""
         rng = random.Random(0)
         injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
         await _agent(in_kubernetes(cluster), _machine(injection))
@@ -66,7 +66,7 @@ class NodeCut(KubernetesFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Plan the table. The targets become all nodes whose pods share the Kubernetes node."""
+        """Plan the nftables table. The targets are extended to every database pod on the same Kubernetes node."""
         # Imported lazily, because listing the faults needs neither the discovery code nor a database driver.
         from outlast.plugins.attached.faults.steps import MachineAction
         from outlast.plugins.kubernetes._neighbors import check_neighbors
@@ -115,7 +115,10 @@ class NodeCut(KubernetesFault):
         return Effect(True, f"the node {held.agent.name} can no longer reach the API server")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the kubelet's heartbeats go on, as they do if it uses another address."""
+        """Report that the fault leaked if the agent was lost or the kubelet still renews its Lease.
+
+        The kubelet can still do so if it reaches the API server at an address that is not blocked.
+        """
         held = _held(cluster, injection)
         if not held.agent.is_connected:
             return End(Ending.LEAKED, f"the connection to the agent on {held.agent.name} was lost")
@@ -145,7 +148,7 @@ class NodeCut(KubernetesFault):
 
 
 class NodePartition(NodeCut):
-    """To the rest of Kubernetes, the node is lost."""
+    """Cuts a Kubernetes node off the network, so that the rest of Kubernetes considers the node lost."""
 
     name = "node_partition"
     about = "drop all traffic of a pod's node, which affects every pod there (Kubernetes)"
@@ -167,7 +170,7 @@ class NodePartition(NodeCut):
             try:
                 await agent.ask("do", key="kill", steps=[{"signal": "SIGKILL", "to": "postgres"}], undo=[])
             except HostError:
-                if agent.is_connected:  # otherwise it has ended with PostgreSQL's container
+                if agent.is_connected:  # otherwise the agent died with PostgreSQL's container
                     raise
 
     def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
@@ -189,14 +192,14 @@ class NodePartition(NodeCut):
 
 
 class KubeletPartition(NodeCut):
-    """Kubernetes takes the node for lost, although its pods still reach everything."""
+    """Cuts a kubelet off from the API server. Kubernetes considers the node lost, but its pods reach everything."""
 
     name = "kubelet_partition"
     about = "cut the kubelet of a pod's node off from the API server, but not the pods (Kubernetes)"
     drops = "the packets that the node itself sends to the API server"
 
     def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
-        # The table comes before the masquerade, so the pods' packets still have their own source.
+        # The table filters before masquerading (SNAT), so the pods' packets keep their source and do not match.
         rules = [Rule((node.address,), (address,), CUT, ports=(port,)) for address, port in node.api]
         return cut_table(key, rules, node.address, owned=owned)
 
@@ -204,7 +207,7 @@ class KubeletPartition(NodeCut):
 async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
     """Return the agent on a node. It runs until the cluster's reservation ends."""
     from outlast.plugins.kubernetes._faults.node_agent import (
-        node_agent,  # lazy: listing the faults does without it
+        node_agent,  # lazy: listing the faults does not need this module
     )
 
     agents = cluster.ephemeral

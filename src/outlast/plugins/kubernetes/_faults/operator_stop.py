@@ -1,4 +1,4 @@
-"""operator_stop: scales CloudNativePG's operator to zero, so that no cluster of it can fail over."""
+"""operator_stop: scales CloudNativePG's operator to zero, so that none of the clusters it manages can fail over."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from outlast.systems.wait import wait_for
 
 _STOP_TIMEOUT_S: Final = 60.0
 _UNDO: Final[dict[str, janitor.Undo]] = {}
-"""The janitor's command for each Deployment that this process has scaled down."""
+"""The janitor's undo command for each Deployment that this process has scaled down."""
 
 
 class OperatorStop(KubernetesFault):
-    """Stops the operator. Its target is ignored."""
+    """Stops the operator. The fault ignores its target."""
 
     name = "operator_stop"
     about = "scale the operator's Deployment to zero, which affects all of its clusters (CloudNativePG)"

@@ -32,7 +32,7 @@ async def pooler_pods(cluster: KubernetesCluster) -> list[Pod]:
 
 
 class PoolerDelete(KubernetesFault):
-    """Deletes a pooler's pod without a grace period. Its target is ignored."""
+    """Deletes a pooler's pod without a grace period. The fault ignores its target."""
 
     name = "pooler_delete"
     about = "force-delete one pod of the pooler behind the clients' Service (Kubernetes)"

@@ -1,4 +1,4 @@
-"""rolling_update: has CloudNativePG restart every instance in turn, as it does to apply an update."""
+"""rolling_update: makes CloudNativePG restart every instance in turn, as it does to apply an update."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ _RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"
 
 
 class RollingUpdate(KubernetesFault):
-    """Requests the restart, and waits for the operator. The end of the run bounds that wait."""
+    """Requests a rolling restart, and waits until the operator has finished it or the run ends."""
 
     name = "rolling_update"
     about = "have the operator restart every instance in turn, as for an update (CloudNativePG)"
     lasts = False
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Refuse a restart that the operator would leave half done."""
+        """Refuse the fault if the update strategy is supervised, because the operator would not finish the restart."""
         attached = in_kubernetes(cluster)
         resource = await attached.kubectl.get(CLUSTERS, attached.section.resource)
         if dig(resource, "spec.primaryUpdateStrategy") == "supervised":
@@ -53,7 +53,7 @@ class RollingUpdate(KubernetesFault):
         kubectl, name = attached.kubectl, attached.section.resource
         await kubectl.patch(CLUSTERS, name, {"metadata": {"annotations": {_RESTARTED_AT: stamp}}})
         healthy_polls = 0
-        while healthy_polls < 2:  # the primary can get its annotation just before the phase changes
+        while healthy_polls < 2:  # require two, as the phase can lag behind the primary's annotation
             await asyncio.sleep(2 * POLL_S)
             is_busy = await _waiting(attached, injection) or unhealthy_reason(
                 await kubectl.get(CLUSTERS, name)

@@ -39,7 +39,10 @@ def _backup_example(bad: str, good: str) -> RuleExample:
 )
 @ManifestCheck
 def check_backup(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Another tool may take them. A replica relies on its source."""
+    """Report a cluster without backups, although another tool may take them.
+
+    A replica cluster is skipped, because it relies on the backups of its source.
+    """
     if (at := cluster.missing_backup) is None or cluster.is_replica:
         return
     if at.value is False:
@@ -68,7 +71,7 @@ NOT_ARCHIVED: Final = ReviewRule(
 @NOT_ARCHIVED
 @ManifestCheck
 def check_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A replica relies on its source."""
+    """Report that WAL archiving is disabled. A replica cluster is skipped, because it relies on its source."""
     if (at := cluster.disabled_archiving) is not None and not cluster.is_replica:
         yield Problem(at)
 
@@ -76,7 +79,7 @@ def check_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
 @NOT_ARCHIVED
 @ManifestCheck
 def check_store(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The ObjectStore may still be deployed from elsewhere."""
+    """Report a reference to an ObjectStore that the files lack, although it may be deployed from elsewhere."""
     if isinstance(cluster, CloudNativeCluster) and (at := cluster.missing_store) is not None:
         words = {"reason": "but no ObjectStore in these files has that name"}
         yield Problem(at, {**words, "remedy": "Correct the name, or add that ObjectStore"})
@@ -98,7 +101,7 @@ NO_BASE_BACKUP: Final = ReviewRule(
 @NO_BASE_BACKUP
 @ManifestCheck
 def check_schedule(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A replica relies on its source."""
+    """Report a WAL archive without scheduled base backups. A replica cluster relies on its source, so is skipped."""
     if (at := cluster.unscheduled_archive) is None or cluster.is_replica:
         return
     words = {}
@@ -114,7 +117,7 @@ def check_schedule(cluster: OperatedCluster) -> Iterator[Problem]:
 @NO_BASE_BACKUP
 @ManifestCheck
 def check_suspended(cluster: OperatedCluster) -> Iterator[Problem]:
-    """One that is not suspended is enough."""
+    """Report a cluster whose ScheduledBackups are all suspended."""
     if (
         isinstance(cluster, CloudNativeCluster)
         and (at := cluster.suspended_backup)
@@ -135,7 +138,7 @@ def check_suspended(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
-    """This is left over from a move to the plugin."""
+    """Report a ScheduledBackup whose method the cluster does not configure, as after a migration to the plugin."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     sections = {
@@ -170,7 +173,7 @@ def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The day of the week is the field that may be left out."""
+    """Report a schedule with five fields. The operator reads seconds first, and treats the weekday as optional."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     for backup in cluster.scheduled_backups:
@@ -183,7 +186,7 @@ def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_schedule_syntax(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A crontab's Sunday is read as month 0."""
+    """Report a schedule that the operator cannot parse. For example, a crontab's Sunday (0) is read as month 0."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     for backup in cluster.scheduled_backups:
@@ -227,7 +230,10 @@ def _remedy_for(fields: list[str]) -> str:
 )
 @ManifestCheck
 def check_restore_source(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Whoever sets cnpg.io/skipEmptyWalArchiveCheck does this on purpose."""
+    """Report a cluster that archives to the location from which it restores.
+
+    A cluster with cnpg.io/skipEmptyWalArchiveCheck is not reported, because it does so on purpose.
+    """
     if not isinstance(cluster, CloudNativeCluster):
         return
     if (at := cluster.restored_archive) is not None and not cluster.is_replica:
@@ -253,7 +259,7 @@ def check_restore_source(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_own_archive(cluster: OperatedCluster) -> Iterator[Problem]:
-    """It is an error only if one file or one kustomization deploys both."""
+    """Report two clusters that share an archive. It is an error only if one file or kustomization deploys both."""
     others = [other for other in cluster.others if type(other) is type(cluster)]
     for archive in cluster.archives:
         sharing = [
@@ -277,7 +283,10 @@ def _identity(cluster: OperatedCluster) -> tuple[str, str]:
 
 
 def _may_both_run(first: OperatedCluster, second: OperatedCluster) -> bool:
-    """Two resources of one name are versions of one cluster, unless they are for different environments."""
+    """Return whether two Cluster resources may run at the same time.
+
+    Two resources with the same name are versions of one cluster, unless they are for different environments.
+    """
     both = (first.values, second.values)
     if any(values.is_left_out or values.is_fragment for values in both):
         return False

@@ -1,4 +1,4 @@
-"""What the rules for manifests share: the form of a check, and that of an example."""
+"""Helpers for the manifest rules: the decorator for checks, and the builder of examples."""
 
 from __future__ import annotations
 
@@ -15,18 +15,21 @@ from outlast.plugins._deployment.review.catalog import all_checks
 from outlast.plugins._deployment.review.rule import Problem, RuleExample
 
 USUAL_WORDS: Final = CloudNativeCluster.ADVICE
-"""The manual words a correction for this operator."""
+"""The default template values, with which the manual shows each correction. They are CloudNativePG's advice."""
 MORE_INSTANCES: Final = {"more": "Run three instances"}
 
 
 @dataclass(frozen=True, slots=True)
 class ManifestCheck:
-    """Makes a function about an operator's cluster a check. It ends at the first value that it cannot know."""
+    """A decorator that turns a function of an ``OperatedCluster`` into a review check.
+
+    The check stops at the first manifest value that is unknown or has the wrong type.
+    """
 
     find: Callable[[OperatedCluster], Iterable[Problem]]
 
     def __call__(self, deployment: Deployment) -> Iterator[Problem]:
-        """Yield the problems, with the operator's advice among their words."""
+        """Yield the problems, and add the operator-specific advice to the template values of each."""
         if cluster := deployment.operated:
             with suppress(UnknownValueError, WrongTypeError):  # the rules in reading.py report these
                 for problem in self.find(cluster):
@@ -36,14 +39,14 @@ class ManifestCheck:
 
 
 def more_instances(cluster: OperatedCluster) -> dict[str, str]:
-    """Return the words for how a cluster gets three servers."""
+    """Return the template values for the advice on how to run three instances."""
     if limit := cluster.low_instance_limit:
         return {"more": f"Raise the operator's {limit.path[-1]}, so that it can run three instances"}
     return MORE_INSTANCES
 
 
 def obstacles(cluster: OperatedCluster) -> Iterator[UnknownValueError | WrongTypeError]:
-    """Yield the value at which each check ends early, if it does."""
+    """Yield the error of each manifest check that stops early at an unknown or wrongly typed value."""
     for check in all_checks():
         if isinstance(check.find, ManifestCheck):
             try:
@@ -53,5 +56,5 @@ def obstacles(cluster: OperatedCluster) -> Iterator[UnknownValueError | WrongTyp
 
 
 def manifest_example(bad: str, good: str, *, cluster: str = "cloudnative", replaces: str = "") -> RuleExample:
-    """Return an example in the manifest of a sound cluster. New lines go at the end of its spec."""
+    """Return a rule example that is based on a correct manifest. New lines are appended to the manifest's spec."""
     return RuleExample(cluster=cluster, files="cluster.yaml", bad=bad, good=good, replaces=replaces)

@@ -45,7 +45,7 @@ def _first_step(cluster: OperatedCluster) -> dict[str, str]:
 
 
 def _commits_wait(cluster: OperatedCluster) -> bool:
-    """Return whether a commit waits for a standby. The rule commit-skips-standby reports what defeats that."""
+    """Return whether a commit waits for a standby. The rule commit-skips-standby reports settings that skip it."""
     if not cluster.synchronous.count or cluster.is_replica:
         return False
     return cluster.parameter("synchronous_commit").word not in ("local", "off", "0")
@@ -69,7 +69,7 @@ def _commits_wait(cluster: OperatedCluster) -> bool:
 )
 @ManifestCheck
 def check_asynchronous(cluster: OperatedCluster) -> Iterator[Problem]:
-    """This is every operator's default."""
+    """Report a cluster that replicates asynchronously, which is every operator's default."""
     if not cluster.synchronous.count and cluster.has_standbys and not cluster.is_replica:
         yield Problem(cluster.synchronous.at, _first_step(cluster))
 
@@ -94,7 +94,10 @@ def check_asynchronous(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_required(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Even minSyncReplicas gives way to the number of standbys that are ready."""
+    """Report synchronous replication that the operator turns off while standbys are missing.
+
+    That includes minSyncReplicas, which CloudNativePG lowers to the number of ready standbys.
+    """
     synchronous = cluster.synchronous
     if not synchronous.count or synchronous.insists or not cluster.has_standbys or cluster.is_replica:
         return
@@ -111,7 +114,7 @@ def check_required(cluster: OperatedCluster) -> Iterator[Problem]:
 @NO_SPARE_SYNC_STANDBY
 @ManifestCheck
 def check_spare_standby(cluster: OperatedCluster) -> Iterator[Problem]:
-    """That may be a deliberate choice of durability over availability."""
+    """Report that commits need every standby. It is a warning, as the user may prefer durability to availability."""
     synchronous = cluster.synchronous
     if not synchronous.insists or not _commits_wait(cluster):
         return
@@ -133,7 +136,11 @@ def check_spare_standby(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
-    """CloudNativePG rejects this. Zalando's operator may add instances, if its configuration says so."""
+    """Report strict synchronous mode in a Patroni cluster with one instance.
+
+    CloudNativePG is skipped, because its webhook rejects this. For Zalando, the problem is certain only if the
+    operator's configuration is known, because that configuration can add instances.
+    """
     if not isinstance(cluster, PatroniOperatedCluster) or not cluster.synchronous.insists:
         return
     if _commits_wait(cluster) and cluster.instances.value == 1:
@@ -156,7 +163,10 @@ def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The annotation from 1.27 overrides the field."""
+    """Report that failoverQuorum is off although a commit does not wait for every standby.
+
+    The annotation that CloudNativePG 1.27 introduced overrides the field.
+    """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.insists:
         return
     values, path = cluster.values, (*SYNCHRONOUS, "failoverQuorum")
@@ -166,7 +176,7 @@ def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
     if is_on or not _commits_wait(cluster) or synchronous.count >= cluster.instances.value - 1:
         return
     words = {}
-    if synchronous.count <= synchronous.outside:  # the webhook would reject it
+    if synchronous.count <= synchronous.outside:  # the webhook would reject failoverQuorum
         words["remedy"] = (
             f"Raise number to {synchronous.outside + 1}, or remove standbyNamesPre and standbyNamesPost. "
             "Only then set failoverQuorum to true"
@@ -177,7 +187,10 @@ def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
 @COMMIT_SKIPS_STANDBY
 @ManifestCheck
 def check_initial_sql(cluster: OperatedCluster) -> Iterator[Problem]:
-    """It may be meant for one database or role, or have been undone since."""
+    """Report bootstrap SQL that lowers synchronous_commit.
+
+    The problem is uncertain, because the SQL may be meant for one database or role, or may have been undone since.
+    """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.count or cluster.is_replica:
         return
     for *section, key in _INITIAL_SQL:

@@ -1,4 +1,4 @@
-"""Rules for what one lost or drained node takes with it."""
+"""Rules for pod placement and disruption budgets, which decide the impact of a lost or drained node."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _SOURCE: Final = (
 )
 @ManifestCheck
 def check_instances(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A cluster without instances is shut down on purpose."""
+    """Report a cluster with one instance. A cluster with no instances is shut down on purpose."""
     if cluster.instances.value == 1:
         yield Problem(cluster.instances.at, more_instances(cluster))
 
@@ -57,7 +57,7 @@ def check_instances(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_any_spread(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Zalando's operator has no rule by default."""
+    """Report instances that must share a node, or that no rule spreads. Zalando has no such rule by default."""
     if not cluster.has_standbys:
         return
     spread = cluster.spread
@@ -83,7 +83,7 @@ def check_any_spread(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_required_spread(cluster: OperatedCluster) -> Iterator[Problem]:
-    """This is the default of the other operators."""
+    """Report anti-affinity that is preferred but not required, which is the default of every operator but Zalando."""
     if not cluster.has_standbys:
         return
     spread = cluster.spread
@@ -105,7 +105,7 @@ def check_required_spread(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_zones(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Any other key may stand for a zone or a rack."""
+    """Report instances that are spread only by node. Any other topology key is assumed to mean a zone or a rack."""
     if cluster.has_standbys and cluster.spread.required == {NODE_KEY} >= cluster.spread.preferred:
         yield Problem(cluster.spread.at)
 
@@ -125,7 +125,7 @@ def check_zones(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_budget(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A single instance is better off without one."""
+    """Report a disabled PodDisruptionBudget. A single instance is skipped, because a budget would block its drain."""
     if cluster.has_standbys and (at := cluster.missing_budget) is not None:
         yield Problem(at)
 
@@ -145,7 +145,7 @@ def check_budget(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_drain(cluster: OperatedCluster) -> Iterator[Problem]:
-    """That is CloudNativePG's default for a single instance."""
+    """Report a disruption budget that allows no eviction, which is CloudNativePG's default for a single instance."""
     if (at := cluster.blocking_budget) is not None:
         yield Problem(at)
 
@@ -165,7 +165,7 @@ def check_drain(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_poolers(cluster: OperatedCluster) -> Iterator[Problem]:
-    """It matters only in front of a cluster that can fail over."""
+    """Report a pooler with one pod. This matters only if the cluster has a standby to fail over to."""
     for pods in cluster.poolers():
         if pods.value == 1 and cluster.has_standbys:
             yield Problem(pods.at)

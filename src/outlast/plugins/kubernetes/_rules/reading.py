@@ -1,4 +1,4 @@
-"""Rules for the values of a manifest that are unknown, or that Kubernetes or the operator does not take."""
+"""Rules for manifest values that are unknown, or that Kubernetes or the operator rejects or ignores."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _KEYS_SHOWN: Final = 3
     example=manifest_example("  instances: ${INSTANCES}", "  instances: 3"),
 )
 def check_known(deployment: Deployment) -> Iterator[Problem]:
-    """The user must learn which settings a clean review says nothing about."""
+    """Report the settings whose values are unknown, so that the user knows what the review has not covered."""
     if not (cluster := deployment.operated):
         return
     unknown = [found for found in obstacles(cluster) if isinstance(found, UnknownValueError)]
@@ -76,7 +76,7 @@ WRONG_TYPE: Final = ReviewRule(
 
 @WRONG_TYPE
 def check_types(deployment: Deployment) -> Iterator[Problem]:
-    """Only the values that some rule reads are checked."""
+    """Report manifest values of the wrong type. Only the values that some rule reads are checked."""
     if cluster := deployment.operated:
         for found in obstacles(cluster):
             if isinstance(found, WrongTypeError):
@@ -86,7 +86,11 @@ def check_types(deployment: Deployment) -> Iterator[Problem]:
 @WRONG_TYPE
 @ManifestCheck
 def check_parameter_types(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Crunchy's resource takes any type. Kustomize quotes on and off, which kubectl reads as booleans."""
+    """Report PostgreSQL parameters that are not quoted as strings.
+
+    Crunchy is skipped, because its resource accepts any type. kubectl reads a bare on or off as a boolean, but
+    Kustomize quotes them, so booleans are not reported if there is an overlay.
+    """
     if isinstance(cluster, CrunchyCluster):
         return
     for at in cluster.values.known_below(*cluster.PARAMETERS[0]):
@@ -111,7 +115,7 @@ def check_parameter_types(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_key_sections(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A key also counts in the other style of spelling, as synchronousMode does."""
+    """Report a known key in the wrong section. Other spellings match too: synchronousMode for synchronous_mode."""
     rights = {_plain(key): (*section, key) for key, section in cluster.KEY_SECTIONS.items()}
     sections = {
         path[:depth] for path in (*cluster.PARAMETERS, *rights.values()) for depth in range(1, len(path) + 1)
@@ -152,7 +156,7 @@ OVERRIDDEN: Final = ReviewRule(
 @OVERRIDDEN
 @ManifestCheck
 def check_overridden_timeouts(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The resource has fields of its own for these two."""
+    """Report a ``ttl`` or ``loop_wait`` that the operator overrides with a dedicated field of the resource."""
     if not isinstance(cluster, CrunchyCluster):
         return
     for key in ("ttl", "loop_wait"):
@@ -164,7 +168,10 @@ def check_overridden_timeouts(cluster: OperatedCluster) -> Iterator[Problem]:
 @OVERRIDDEN
 @ManifestCheck
 def check_overridden_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The operator always archives with pgBackRest. A command may hold a password."""
+    """Report archive settings that the operator overrides, because it always archives with pgBackRest.
+
+    The value of archive_command is not shown, because it may contain a password.
+    """
     if not isinstance(cluster, CrunchyCluster):
         return
     mode, command = (
@@ -193,7 +200,7 @@ def check_overridden_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_replication_rule(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The other operators put their own rules first."""
+    """Report a Zalando pg_hba that admits no standby. Other operators put their own rules before the user's."""
     if not isinstance(cluster, ZalandoCluster):
         return
     lines = [cluster.values.at(*path).text for path in cluster.values.entries(*cluster.DYNAMIC, "pg_hba")]
@@ -204,7 +211,10 @@ def check_replication_rule(cluster: OperatedCluster) -> Iterator[Problem]:
 
 
 def _may_admit_standby(line: str) -> bool:
-    """Any address counts, because a sidecar's proxy connects over the loopback interface."""
+    """Return whether a pg_hba line may allow replication over TCP.
+
+    Any address counts, because a sidecar's proxy connects over the loopback interface.
+    """
     try:
         rule = parse_rule(line)
     except ValueError:

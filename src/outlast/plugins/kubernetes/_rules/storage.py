@@ -30,7 +30,7 @@ _WAL_SOURCE: Final = 'PostgreSQL manual, "WAL Configuration"'
 )
 @ManifestCheck
 def check_wal_limits(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The rule operator-rejects may report the same line."""
+    """Report a WAL size limit that is at least the volume's size, unless another rule reports the same setting."""
     for at in filter(None, map(cluster.parameter, _WAL_LIMITS)):
         limit_bytes = (as_number(at.text, "MB") or 0) * (1 << 20)
         for volume in cluster.wal_volumes():
@@ -51,7 +51,7 @@ def check_wal_limits(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_wal_volume(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Many examples have this size."""
+    """Report a WAL volume of at most 1 GiB, the default max_wal_size. Many example manifests use that size."""
     for volume in cluster.wal_volumes():
         if volume.value <= _USUAL_WAL_BYTES and not cluster.parameter("max_wal_size"):
             yield Problem(volume.at)
@@ -60,7 +60,7 @@ def check_wal_volume(cluster: OperatedCluster) -> Iterator[Problem]:
 @SLOTS_UNLIMITED
 @ManifestCheck
 def check_slot_limit(cluster: OperatedCluster) -> Iterator[Problem]:
-    """No operator sets a limit."""
+    """Report replication slots without max_slot_wal_keep_size, which no operator sets by default."""
     limit = cluster.parameter("max_slot_wal_keep_size")
     if not limit and cluster.uses_slots and cluster.has_standbys:
         yield Problem(limit)

@@ -40,7 +40,7 @@ _ISOLATION_CHECK: Final = ("spec", "probes", "liveness", "isolationCheck", "enab
 )
 @ManifestCheck
 def check_automatic_failover(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Without a standby, there is no failover to lose."""
+    """Report that automatic failover is off. A cluster without standbys is skipped, because it cannot fail over."""
     if (at := cluster.disabled_failover) is not None and cluster.has_standbys:
         yield Problem(at)
 
@@ -48,7 +48,7 @@ def check_automatic_failover(cluster: OperatedCluster) -> Iterator[Problem]:
 @PATRONI_TIMING
 @ManifestCheck
 def check_patroni_timing(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The operators pass the values on, and Patroni adjusts them."""
+    """Report timeouts that Patroni will adjust. The operators pass these values to Patroni unchanged."""
     if not isinstance(cluster, PatroniOperatedCluster):
         return
     asked = cluster.asked_timing
@@ -73,7 +73,10 @@ def check_patroni_timing(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """It is an error only if even the quickest failover is too slow, whatever Kubernetes's own timeouts are."""
+    """Report a failover that can take longer than the RTO.
+
+    It is an error only if even the fastest failover is too slow, regardless of Kubernetes's own timeouts.
+    """
     if cluster.rto_s is None or not cluster.has_standbys:
         return
     wait = cluster.failover_wait
@@ -102,7 +105,7 @@ def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
-    """With an RTO, failover-exceeds-rto judges this."""
+    """Report a long failover delay. If the user gave an RTO, the rule failover-exceeds-rto applies instead."""
     if cluster.rto_s is not None:
         return
     wait = cluster.failover_wait
@@ -125,7 +128,10 @@ def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The default is 180 s. A failover follows, without the time to notice a lost node."""
+    """Report a smart shutdown (180 s by default) that makes deleting the primary's pod exceed the RTO.
+
+    The downtime is the shutdown plus a failover, without the time that Kubernetes needs to notice a lost node.
+    """
     if not isinstance(cluster, CloudNativeCluster) or cluster.rto_s is None:
         return
     shutdown, wait = cluster.smart_shutdown, cluster.failover_wait
@@ -167,7 +173,7 @@ def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_stall_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The defaults prefer the data to the downtime."""
+    """Report that a stalled primary is waited for beyond the RTO. The defaults favour durability over availability."""
     if cluster.rto_s is None or not cluster.has_standbys:
         return
     if (wait := cluster.stalled_primary_wait) and wait.value > cluster.rto_s:
@@ -196,7 +202,10 @@ PRIMARY_NOT_FENCED: Final = ReviewRule(
 @PRIMARY_NOT_FENCED
 @ManifestCheck
 def check_fencing(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The liveness probe must fail before the operator has given up the node and promoted a standby."""
+    """Report that an isolated primary can keep running after a standby is promoted.
+
+    The liveness probe must fail before the operator considers the node lost and promotes a standby.
+    """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.has_standbys:
         return
     pinger = cluster.values.at("metadata", "annotations", "alpha.cnpg.io/livenessPinger")
@@ -225,7 +234,10 @@ def check_fencing(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_smart_shutdown(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The kubelet stops an isolated primary as it does any other pod."""
+    """Report a smart shutdown that keeps an isolated primary's sessions open after a standby is promoted.
+
+    The kubelet stops an isolated primary like any other pod, so the smart shutdown applies.
+    """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.has_standbys or cluster.is_replica:
         return
     shutdown = cluster.smart_shutdown
@@ -248,7 +260,7 @@ def check_smart_shutdown(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_failsafe(cluster: OperatedCluster) -> Iterator[Problem]:
-    """No operator turns it on by default."""
+    """Report that Patroni's failsafe_mode is off, which is every operator's default."""
     if (
         isinstance(cluster, PatroniOperatedCluster)
         and not cluster.failsafe_mode.is_on

@@ -23,7 +23,7 @@ _FIXED_PARAMETERS: Final = {
         "Remove it",
     ),
 }
-"""Those of the operator's fixed parameters that concern replication, each with its correction."""
+"""The replication parameters that only the operator may set, each with the advice for the user."""
 _CHOICES: Final = {
     (*SYNCHRONOUS, "method"): ("any", "first"),
     (*SYNCHRONOUS, "dataDurability"): ("required", "preferred"),
@@ -59,7 +59,7 @@ def _rejected(at: FileSetting, reason: str, remedy: str) -> Problem:
 @REJECTED
 @ManifestCheck
 def check_synchronous_counts(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A commit cannot wait for more standbys than there are."""
+    """Report invalid or conflicting numbers of synchronous standbys, such as more than the cluster has."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     values, synchronous = cluster.values, cluster.synchronous
@@ -84,7 +84,10 @@ def check_synchronous_counts(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_outside_standbys(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The operator cannot see the standbys that are not its own."""
+    """Report settings that conflict with standbyNamesPre and standbyNamesPost.
+
+    Those name external standbys, whose state the operator cannot see.
+    """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.outside:
         return
     synchronous, quorum = cluster.synchronous, (*SYNCHRONOUS, "failoverQuorum")
@@ -101,7 +104,7 @@ def check_outside_standbys(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_instance_count(cluster: OperatedCluster) -> Iterator[Problem]:
-    """A supervised update waits for a switchover."""
+    """Report fewer than one instance, or a single instance with supervised updates, which need a switchover."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     instances = cluster.instances
@@ -119,7 +122,7 @@ def check_instance_count(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_lease(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The primary must be able to retry a renewal before its lease ends."""
+    """Report lease timings that leave the primary no time to retry a renewal before the lease expires."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has(*_LEASE):
         return
     duration, deadline, retry = (cluster.values.at(*_LEASE, key) for key in _LEASE_DEFAULTS_S)
@@ -137,7 +140,7 @@ def check_lease(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_choices(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The words are case-sensitive."""
+    """Report a value that is not one of the setting's allowed choices. The comparison is case-sensitive."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     for path, choices in _CHOICES.items():
@@ -150,13 +153,13 @@ def check_choices(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_parameters(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The operator writes some parameters itself, and pg_rewind needs hints."""
+    """Report parameters that only the operator may set, and values that break replication or pg_rewind."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     for at in cluster.values.known_below(*cluster.PARAMETERS[0]):
         name = str(at.path[-1])
         if name in _FIXED_PARAMETERS and at.text:
-            # Its value may hold a password.
+            # Do not show the value, because it may contain a password.
             words = {"value": "set", "reason": "but only the operator may set it"}
             yield Problem(at, {**words, "remedy": _FIXED_PARAMETERS[name]})
         elif name == "wal_log_hints" and as_boolean(at.value) is False and cluster.has_standbys:
@@ -170,7 +173,7 @@ def check_parameters(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_wal_size(cluster: OperatedCluster) -> Iterator[Problem]:
-    """The webhook compares it only with a volume of its own."""
+    """Report a WAL size that does not fit the WAL volume. The webhook checks this only if walStorage is set."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has("spec", "walStorage"):
         return
     for at in map(cluster.parameter, ("min_wal_size", "max_wal_size")):
@@ -184,7 +187,7 @@ def check_wal_size(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_wal_range(cluster: OperatedCluster) -> Iterator[Problem]:
-    """PostgreSQL itself would accept this."""
+    """Report a min_wal_size that is not below max_wal_size. The webhook rejects it, although PostgreSQL would not."""
     if not isinstance(cluster, CloudNativeCluster):
         return
     least, most = cluster.parameter("min_wal_size"), cluster.parameter("max_wal_size")
@@ -197,7 +200,7 @@ def check_wal_range(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_shared_buffers(cluster: OperatedCluster) -> Iterator[Problem]:
-    """They may be in huge pages instead."""
+    """Report a shared_buffers above the memory request, unless the pods request huge pages that could hold it."""
     if not isinstance(cluster, CloudNativeCluster) or not (at := cluster.parameter("shared_buffers")):
         return
     values, memory = cluster.values, (*_RESOURCES, "requests", "memory")
@@ -210,14 +213,14 @@ def check_shared_buffers(cluster: OperatedCluster) -> Iterator[Problem]:
 
 
 def _bytes_of(size: str) -> float:
-    """Return 0 for an invalid size. The webhook takes any number without a unit for megabytes."""
+    """Return a size in bytes, or 0 if it is invalid. Like the webhook, read a number without a unit as megabytes."""
     return (as_number(size, "MB", is_integer=False) or 0) * (1 << 20)
 
 
 @REJECTED
 @ManifestCheck
 def check_one_archiver(cluster: OperatedCluster) -> Iterator[Problem]:
-    """This is left over from a move to the plugin."""
+    """Report a WAL archiver plugin alongside barmanObjectStore, as after an incomplete migration to the plugin."""
     if isinstance(cluster, CloudNativeCluster) and cluster.values.has(*OBJECT_STORE):
         for plugin in cluster.plugins:
             if cluster.values.switch(*plugin, "isWALArchiver", default=False):

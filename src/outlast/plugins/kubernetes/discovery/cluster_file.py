@@ -36,7 +36,7 @@ _DISCOVERED: Final = (
     "sudo",
     "start",
 )
-"""The keys that attaching again does not take from the earlier file."""
+"""The keys that are not copied from the earlier cluster file when a cluster is attached again."""
 
 FirstT = TypeVar("FirstT")
 SecondT = TypeVar("SecondT")
@@ -133,7 +133,7 @@ async def _examine(
 
 
 async def _both(first: Awaitable[FirstT], second: Awaitable[SecondT]) -> tuple[FirstT, SecondT]:
-    """Await two calls at once. Both end before an error is raised, so that no kubectl is left running."""
+    """Await two calls concurrently. Both finish before an error is raised, so that no kubectl is left running."""
     first_result, other = await asyncio.gather(first, second, return_exceptions=True)
     if isinstance(other, BaseException):
         raise other

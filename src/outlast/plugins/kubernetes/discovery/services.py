@@ -31,7 +31,7 @@ async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str
     usual = [name for name in layout.services if name in services]
     for name in (*usual, *services):
         service = services[name]
-        # Patroni and Crunchy write the endpoints of a Service that has no selector.
+        # Match a Service without a selector by its name. Patroni and Crunchy write its endpoints themselves.
         leads = _selects_primary(service, layout, pod) if dig(service, "spec.selector") else name in usual
         if leads and _has_address(service) and (port := _port(service, layout.port)):
             return name, port

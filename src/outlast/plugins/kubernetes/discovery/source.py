@@ -24,12 +24,12 @@ _OPTIONS: Final[Mapping[str, tuple[str, str]]] = {
     "container": (_NAME, "the name of a container"),
     "relay-image": (r"\w[\w.:/@+-]*", "an image name, such as registry.example.com/python:3"),
 }
-"""By name, the pattern of each option's value and its description."""
+"""For each option's name, the pattern that its value must match and a description for error messages."""
 
 
 @dataclass(frozen=True, slots=True)
 class KubernetesSource:
-    """A cluster as the user specified it. ``options`` has the given options, by name without the leading dashes."""
+    """A cluster as the user specified it. ``options`` is keyed by option name, without the leading dashes."""
 
     namespace: str
     cluster: str

@@ -33,14 +33,15 @@ class Percona(Crunchy):
 
 
 class PerconaManager(CrunchyManager):
-    """Requests a switchover as for Crunchy, but in the PerconaPGCluster resource."""
+    """Requests a switchover in the same way as ``CrunchyManager``, but in the PerconaPGCluster resource."""
 
     kind = Percona()
     system_id_path = "status.patroni.status.systemIdentifier"
     _done_path = "status.patroni.status.switchover"
 
     def _check_resource(self, resource: Mapping[str, Any]) -> None:
-        # The operator copies both annotations to one key in random order, and each change is a new request.
+        # The operator copies both trigger annotations to one key in random order, and each change of that key requests
+        # another switchover.
         if OWN_TRIGGER in dig(resource, "metadata.annotations", {}):
             raise ClusterError(
                 f"{self._resource} has the annotation {OWN_TRIGGER}, so a request could cause repeated switchovers",

@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.spec import Operator
 
 @dataclass(frozen=True, slots=True)
 class DatabaseLogin:
-    """A way to log in. An empty user or database is taken from the Secret, if that has one.
+    """A way to log in. An empty ``user`` or ``database`` is filled in from the Secret, if the Secret contains it.
 
     Attributes:
         secret: The Secret that holds the password under ``key``.
@@ -67,9 +67,9 @@ class ClusterKind(ABC):
     """One way to run PostgreSQL in Kubernetes.
 
     Attributes:
-        operator: The value of the key ``operator``.
-        title: Its name in messages.
-        resource_type: Its custom resource as kubectl names it, or "".
+        operator: The value of ``kubernetes.operator`` in the cluster file.
+        title: The name of this kind of cluster in messages.
+        resource_type: The operator's custom resource type as kubectl names it, or "" if there is no operator.
     """
 
     operator: Operator = "none"

@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
 from outlast.plugins.kubernetes.pod import Pod
 
 PATCH_ATTEMPTS: Final = 5
-"""The operator writes the status too, so a patch may find that the resource has changed."""
+"""How often a patch is tried. A patch can conflict, because the operator also writes to the resource."""
 
 
 class ResourceManager(ABC):
@@ -53,7 +53,7 @@ class ResourceManager(ABC):
         return WantedLeader(leaders[0] if len(leaders) == 1 else None)
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Record the servers' system identifiers. A switchover compares them with the resource when it reads it."""
+        """Record the servers' system identifiers, which a switchover later compares with the one in the resource."""
         self._system_ids = {server.system_id for server in servers.values()} - {""}
 
     async def switchover(self, leader: str, target: str | None) -> None:
@@ -84,7 +84,7 @@ class ResourceManager(ABC):
 
     @abstractmethod
     async def _request(self, leader: Pod, target: Pod | None) -> None:
-        """Ask for the switchover. The caller has proved that the target is caught up."""
+        """Request the switchover. If ``target`` is given, the caller has verified that it is caught up."""
 
     async def _read(self) -> dict[str, Any]:
         """Return the resource. Raises WrongTargetError if its system identifier differs from that of the servers."""
@@ -103,7 +103,7 @@ class ResourceManager(ABC):
             f"--patch={json.dumps({**patch, 'metadata': metadata})}",
             f"--subresource={self.subresource}",
         ]
-        # Given a name instead of an object, kubectl first reads the subresource, which needs another
+        # Pass an object on stdin. Given a name, kubectl would first read the subresource, which needs another
         # permission.
         named = {"apiVersion": read["apiVersion"], "kind": read["kind"], "metadata": {"name": self._resource}}
         try:

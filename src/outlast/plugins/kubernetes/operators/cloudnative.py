@@ -1,4 +1,6 @@
-"""CloudNativePG. It runs no Patroni: the operator decides, and records the primary in the resource's status.
+"""Discovery and switchovers for CloudNativePG.
+
+There is no Patroni: the operator chooses the primary, and records it in the resource's status.
 
 Sources: its documentation, "Automated failover", "Postgres instance manager" and "Replication", and its command
 ``kubectl cnpg promote``.
@@ -27,7 +29,7 @@ _INSTANCE: Final = {"cnpg.io/podRole": "instance"}
 NODE_LOSS_S: Final = 55
 """How long Kubernetes takes by default to mark the pods of a lost node as not ready."""
 PROMOTION_S: Final = 20
-"""The fast shutdown, the promotion, and up to one period of the readiness probe until the Service has an endpoint."""
+"""The seconds for a fast shutdown, the promotion, and one readiness period until the Service has an endpoint."""
 
 
 class CloudNativePG(ClusterKind):
@@ -38,7 +40,7 @@ class CloudNativePG(ClusterKind):
     resource_type = "clusters.postgresql.cnpg.io"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the cluster of an instance. Poolers and jobs have the cluster's label too."""
+        """Return the cluster of an instance pod, or "". Poolers and jobs are excluded, although they have its label."""
         return pod.labels.get(_CLUSTER, "") if _INSTANCE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
@@ -59,7 +61,10 @@ class CloudNativePG(ClusterKind):
 
 
 def _warn_of_absent_pods(group: PodGroup) -> None:
-    """The operator recreates a deleted primary's pod only after the failover, and a new instance starts as a job."""
+    """Warn about instances that have no pod, because the cluster file will leave them out.
+
+    The operator recreates a deleted primary's pod only after the failover, and a new instance starts as a job.
+    """
     names = set(dig(group.resource, "status.instanceNames", ()))
     if absent := sorted(names - {pod.name for pod in group.pods}):
         LOG.warning(
@@ -121,7 +126,7 @@ class CloudNativeManager(ResourceManager):
             raise ConnectionError(error.message) from error
 
     async def _request(self, leader: Pod, target: Pod | None) -> None:
-        if target is None:  # a pod is ready however far its server lags
+        if target is None:  # readiness does not prove that a standby is caught up
             raise ClusterError(
                 "no switchover was requested: CloudNativePG promotes the named standby without checking its lag, "
                 "and no standby was proven to be caught up"

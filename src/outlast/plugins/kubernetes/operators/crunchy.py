@@ -38,7 +38,7 @@ PREFIX: Final = "postgres-operator.crunchydata.com"
 TRIGGER: Final = f"{PREFIX}/trigger-switchover"
 POLL_S: Final = 1.0
 _NOT_OURS: Final = r"[Tt]he request is invalid|rejected our request|test(ing value)? .*failed|NotFound"
-"""What kubectl prints when the test of a JSON patch fails."""
+"""Matches kubectl's error when the undo patch does not apply: the trigger is not Outlast's, or the resource is gone."""
 _CLUSTER: Final = f"{PREFIX}/cluster"
 _DATABASE: Final = {f"{PREFIX}/data": "postgres"}
 
@@ -51,7 +51,7 @@ class Crunchy(ClusterKind):
     resource_type = f"postgresclusters.{PREFIX}"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the cluster of an instance. PgBouncer and pgBackRest have the cluster's label too."""
+        """Return the cluster of an instance pod, or "". PgBouncer and pgBackRest pods share the cluster label."""
         return pod.labels.get(_CLUSTER, "") if _DATABASE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
@@ -164,8 +164,8 @@ class CrunchyManager(ResourceManager):
         if earlier and dig(before or {}, "enabled"):
             if earlier != dig(resource, self._done_path):
                 raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
-            # The status will hold Outlast's trigger, so the operator would treat the earlier one as a new
-            # request.
+            # Do not restore the earlier trigger. The status will hold Outlast's trigger, so the operator would treat
+            # the earlier one as a new request.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
             earlier = None
         annotation = "/metadata/annotations/" + TRIGGER.replace("/", "~1")

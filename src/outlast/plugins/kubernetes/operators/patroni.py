@@ -117,7 +117,7 @@ class PlainPatroni(SelectedPods):
         return layout
 
     def settings(self, group: PodGroup) -> Mapping[str, Any] | None:
-        """Return Patroni's dynamic configuration as the operator's resource states it, if there is one."""
+        """Return Patroni's dynamic configuration from the operator's resource, or None if there is no resource."""
         return None
 
 
@@ -206,7 +206,7 @@ def _annotation(document: Mapping[str, Any], key: str) -> Mapping[str, Any]:
 
 
 def _port(url: object, listen: str) -> int | None:
-    """Return the port of a listen address, which is the one inside the pod, or else that of a URL."""
+    """Return the port of the listen address, which is the port inside the pod. Fall back to the port in ``url``."""
     if stated := re.search(r":(\d+)$", listen):
         return int(stated[1])
     with contextlib.suppress(ValueError):

@@ -50,5 +50,5 @@ class Zalando(PlainPatroni):
         return layout
 
     def settings(self, group: PodGroup) -> Mapping[str, Any] | None:
-        """Return ``spec.patroni``, which has Patroni's own keys."""
+        """Return ``spec.patroni``, whose keys are those of Patroni's dynamic configuration."""
         return dig(group.resource, "spec.patroni", {}) if group.resource else None
