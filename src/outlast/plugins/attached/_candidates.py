@@ -56,7 +56,7 @@ class FailoverCandidates:
             configuration.
         barred: The nodes that the manager would not promote.
         manager_error: Why the manager could not be queried, or "".
-        problems: The errors for which each standby was excluded.
+        problems: The host or watchdog errors that excluded each standby, by node.
     """
 
     proven: list[str] = field(default_factory=list)
@@ -68,7 +68,7 @@ class FailoverCandidates:
 
     @property
     def hint(self) -> str:
-        """What to do about a refusal."""
+        """The advice for the user when an action is refused."""
         corrections = (problem.text("correction") for some in self.problems.values() for problem in some)
         return " ".join(dict.fromkeys(corrections)) or HINT
 
@@ -85,7 +85,7 @@ class FailoverCandidates:
         return self.failed.keys() | self.excluded.keys() <= self.barred
 
     def refusal(self, target: str | None = None, hit: Collection[str] = ()) -> str:
-        """Return why ``target`` could not take over, or "" if it could. If it is None, any standby will do.
+        """Return why ``target`` could not take over, or "" if it could. A ``target`` of None means any standby.
 
         Args:
             hit: The targets of a fault, which do not count as candidates.
@@ -110,8 +110,8 @@ async def find_candidates(
 
     Args:
         promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also
-            counts, because the manager has time to make it synchronous. So does one with an error in
-            ``cluster.node_hosts``.
+            counts, because the manager has time to make it synchronous. A standby with an error in
+            ``cluster.node_hosts`` then counts too.
         loses_host: Whether the action takes away the primary's entire machine.
     """
     found = FailoverCandidates()
@@ -153,7 +153,7 @@ def eligibility_reporter(cluster: AttachedServers) -> ReportsEligibility | None:
 
 
 async def has_known_error(cluster: AttachedServers) -> bool:
-    """Return whether a machine or the manager's API shows an error that waiting will not cure."""
+    """Return whether a machine or the manager's API shows an error that will not go away by waiting."""
     if cluster.node_hosts and any(problem.is_error for problem in cluster.node_hosts.problems):
         return True
     if manager := eligibility_reporter(cluster):
@@ -167,7 +167,7 @@ async def _exclude(
 ) -> None:
     if (manager := eligibility_reporter(cluster)) is None:
         return
-    # A node with a fault is no candidate anyway, and its API may hang.
+    # Skip nodes with an active fault: they are not candidates anyway, and their API may hang.
     nodes = [
         node for node in cluster.attached.nodes if node.name not in (view.primary, *cluster.machines.broken)
     ]
@@ -181,7 +181,8 @@ async def _exclude(
 
     try:
         state = await manager.eligibility(nodes)
-        # The manager lags behind the servers after a recovery. During a fault, a wait would change the drill.
+        # After a recovery, wait for the manager to catch up with the servers. Do not wait during a fault, because that
+        # would change the drill's timing.
         deadline = deadline_ns(min(scaled(state.settle_s), _SETTLE_MAX_S))
         while not cluster.machines.broken and not is_settled(state) and now_ns() < deadline:
             await asyncio.sleep(_MANAGER_POLL_S)

@@ -20,13 +20,16 @@ from outlast.timeout_scaling import scaled
 _INACTIVE: Final = """
 for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || record inactive "$unit"; done
 """
-"""An init script's unit stays active after its program has exited."""
+"""A script that records the units that are not running.
+
+It checks SubState, because an init script's unit stays active after its program has exited.
+"""
 
 
 async def route_trouble(cluster: AttachedServers) -> str:
     """Return why the clients' entry point does not lead to a primary, or ""."""
     if cluster.attached.client_machines:
-        return ""  # this machine may have no access; the drill checks the route from theirs
+        return ""  # this machine may lack access; the drill checks the route from the client machines
     dsn = cluster.routes()[0].dsn
     try:
         async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
@@ -39,7 +42,7 @@ async def route_trouble(cluster: AttachedServers) -> str:
 
 
 async def unit_trouble(attached: AttachedSpec) -> str:
-    """Return which of the units that ran when the cluster was attached do not run now, or ""."""
+    """Describe the systemd units that ran when the cluster was attached but are stopped now, or return ""."""
     try:
         stopped = await stopped_units(attached)
     except HostError as error:
@@ -48,7 +51,7 @@ async def unit_trouble(attached: AttachedSpec) -> str:
 
 
 async def stopped_units(attached: AttachedSpec) -> dict[str, list[str]]:
-    """Return those units by host. Raises HostError."""
+    """Return the recorded systemd units that are not running, by host. Raises HostError."""
     hosts = [host for host in attached.hosts if str(host.via).startswith(SSH)]
     answers = await asyncio.gather(
         *(

@@ -19,7 +19,7 @@ class Eligibility:
         asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
         settle_s: How long the manager can take to list a standby that has just begun to stream.
         barred_by: The setting that bars a node, such as "its tag nofailover", if it is known.
-        watchdog_failed: The nodes that report that they cannot use the watchdog which they require.
+        watchdog_failed: The nodes that require a watchdog but report that they cannot use it.
         silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
         lists_others: Whether the manager has members besides the nodes that it was asked about.
     """
@@ -36,7 +36,7 @@ class Eligibility:
 
 @runtime_checkable
 class ReportsEligibility(Protocol):
-    """A manager that does not promote every streaming standby."""
+    """The interface of a cluster manager that can report which standbys it would refuse to promote."""
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
         """Return which nodes the manager would not promote. Raises OSError or psycopg.Error if it is unreachable."""

@@ -64,7 +64,7 @@ def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> It
 
 
 def _silent_apis(state: Eligibility, hosts: NodeHosts) -> Iterator[Diagnosis]:
-    """Only a note, because a user may reach the API of just one node."""
+    """Report each node whose manager API did not respond. It is only a note: a user may reach just one node's API."""
     for name, error in sorted(state.silent.items()):
         if name not in hosts.hosts or hosts.hosts[name].manager is None:
             yield Diagnosis(

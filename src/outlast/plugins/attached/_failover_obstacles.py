@@ -16,15 +16,15 @@ from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedNode
 LOG: Final = logging.getLogger(__name__)
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
-"""The candidate check has fresher evidence of these."""
+"""The rules to ignore here, because the candidate check before each fault has fresher evidence of these problems."""
 _NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
 
 
 async def observe_once(cluster: AttachedServers) -> bool:
-    """Fill ``cluster.node_hosts``, and return whether this call did so.
+    """Inspect the nodes' machines unless ``cluster.node_hosts`` is already set. Return whether they were inspected.
 
-    Nothing is observed during a fault, because the fault would be mistaken for a problem. Each run and each
-    session observes again, unless it has ``sound_hosts``.
+    Nothing is inspected during a fault, because the fault would be mistaken for a problem. Each run and each session
+    inspects the machines again, unless ``cluster.sound_hosts`` holds an earlier result without errors.
     """
     cluster.node_hosts = cluster.node_hosts or cluster.sound_hosts
     nodes = [node.name for node in cluster.attached.nodes if node.via]
@@ -83,6 +83,6 @@ def _disables_its_host(problem: FactProblem, host: ObservedHost) -> bool:
         case "pgbouncer-route-disabled" | "pooler-users-differ":
             return True
         case "cannot-run" | "cannot-sudo" | "cannot-ssh" if words["program"] == "postgres":
-            # The server's other commands only maintain the archive.
+            # Only restore_command affects a takeover. The server's other commands only maintain the archive.
             return words["needed_by"] == "restore_command"
     return problem.bars_promotion and problem.rule not in _TESTED_BEFORE_EACH_FAULT

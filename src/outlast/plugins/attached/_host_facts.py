@@ -1,6 +1,6 @@
 """Observes the machines of an attached cluster's nodes, with the checks that ``outlast collect`` uses.
 
-A machine is observed only after its agent has proved that the node's server runs there. The facts carry the
+A machine is observed only after its agent has proved that the node's server runs there. The facts are labelled with the
 node's name instead of the machine's.
 """
 
@@ -25,7 +25,7 @@ from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 180.0
 _ABOUT_ALL_HOSTS: Final = ("standby-barred", "service-unused", "virtual-address-absent")
-"""These rules report that no host has something, so they need every node's facts."""
+"""The rules that report that no host has something. They apply only if the facts of every node are known."""
 
 
 @dataclass(slots=True)
@@ -64,7 +64,7 @@ async def observe_nodes(machines: Machines, nodes: Sequence[str], *, node_count:
 
 
 async def _observable(machines: Machines, nodes: Sequence[str], found: NodeHosts) -> list[str]:
-    """Return the nodes that have a machine with systemd to themselves. The checks assume such a machine."""
+    """Return the nodes whose machine runs systemd and no other node. The checks assume such a machine."""
     networks: dict[str, str] = {}
 
     async def inspect(node: str) -> None:
@@ -100,7 +100,10 @@ async def _observe(machines: Machines, nodes: Sequence[str], found: NodeHosts) -
 
 
 async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
-    """Remove other servers and their managers from a host. Raises HostError if the node's own are not certain."""
+    """Remove other clusters' servers and managers from a host's facts.
+
+    Raises HostError if the node's server is not found, or if a manager cannot be attributed to a cluster.
+    """
     node = host.facts.name
     directory = (await machines.facts(node)).data_directory
     patroni_pids = await _pids(machines, node, f"patroni of {directory}")
@@ -122,7 +125,7 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
         raise HostError("its PostgreSQL is not among the processes that ps lists")
     if not (host.service("patroni") or host.service("repmgrd")):
         for other in others:
-            # Without this node's manager, the checks would report that it has none.
+            # Give up on this host: if the removed manager is really this node's, the checks would wrongly report none.
             if other.fact.program != "postgres":
                 raise HostError(f"the {other.fact.program} on the machine may belong to another cluster")
     host.facts.processes = [service.fact for service in host.services]

@@ -1,4 +1,4 @@
-"""Copies the logs of an attached cluster's machines for the time of a run, on this machine's clock."""
+"""Copies the logs that an attached cluster's machines wrote during a run, and converts them to this machine's clock."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from outlast.units import NS_PER_S
 
 TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0
-"""Some rules ask for the last line before the run."""
+"""The seconds of log to copy from before the run, because some log rules need the last line before it."""
 _ZONE_STEP_S: Final = 900
 _JOURNAL_LINE: Final = re.compile(
     r"(?P<at>\d+\.\d+) \S+ (?P<program>[^\s\[:]+)(?:\[(?P<pid>\d+)\])?: (?P<text>.*)"
@@ -45,23 +45,29 @@ _UNIT_STATES: Final = {
     "Succeeded.": "inactive",
     "Started ": "active",
 }
-"""systemd's messages, and the words that the log rules know for them."""
+"""Maps the start of a systemd message to the unit state that the log rules match."""
 _QUOTES_SQL: Final = re.compile(
     r"\b(?:STATEMENT|QUERY|CONTEXT):  |\b(?:statement|execute [^:]*|[Pp]arameters): "
     r"|\bDETAIL:  (?:Key \(|Failing row|Failed process was running|Process \d+)|\b(?:plan:|Query Text:)"
 )
-"""Such a line may hold an application's data."""
+"""Matches log lines that quote SQL or rows. They are dropped, because they may contain an application's data."""
 _SEVERITY: Final = re.compile(
     r"\b(?:DEBUG\d?|INFO|NOTICE|WARNING|ERROR|LOG|FATAL|PANIC|CRITICAL|DETAIL|HINT):"
 )
 
 _Line = tuple[float, str, str]
-"""The time on the machine's clock, the name of the log, and the text."""
+"""A log line: its time on the remote machine's clock, the name of its log, and its text."""
 
 
 @dataclass(slots=True)
 class _Sources:
-    """Where a machine's programs log. Each entry has the name of the log that the rules know."""
+    """The log sources of one machine.
+
+    Attributes:
+        programs: The agent's process selector for each log, by the log's name.
+        units: The name of the log for each systemd unit.
+        files: The name of the log for each file path.
+    """
 
     programs: dict[str, str] = field(default_factory=dict)
     units: dict[str, str] = field(default_factory=dict)
@@ -86,10 +92,10 @@ class HostLogs:
         return {path.stem: path for path in sorted((self._folder / host).glob("*.log"))}
 
     async def find_sources(self) -> None:
-        """Note the logs before a run, because a program that is down or was restarted no longer shows them."""
+        """Find the log sources before a run, because a stopped or restarted program no longer reveals them."""
 
         async def find(host: str) -> None:
-            with contextlib.suppress(HostError):  # collect reports it
+            with contextlib.suppress(HostError):  # collect reports the error later
                 await self._find_sources(host)
 
         await asyncio.gather(*map(find, self._hosts))
@@ -144,13 +150,13 @@ class HostLogs:
         sources, agent = self._sources[host], await self._machines.agent(host)
         for log, which in sources.programs.items():
             units, files = await agent.ask("log_sources", which=which)
-            # A program that was started by hand may be in the unit of sshd or cron.
+            # Keep only units named after the program: one that was started by hand may be in the unit of sshd or cron.
             sources.units = {unit: log for unit in units if log in unit} | sources.units
             sources.files = dict.fromkeys(files, log) | sources.files
         return sources
 
     async def _copy(self, host: str, since_ns: int, notes: list[str]) -> None:
-        with contextlib.suppress(HostError):  # this ends a connection that a reboot has broken
+        with contextlib.suppress(HostError):  # detects a connection that a reboot has broken
             await self._machines.state(host)
         sources, agent = await self._find_sources(host), await self._machines.agent(host)
         ahead_s, _error_s = await agent.clock_offset()
@@ -190,7 +196,7 @@ class HostLogs:
 
 
 def _journal_lines(text: str, unit: str, log: str) -> Iterator[_Line]:
-    quoting: set[str] = set()  # each further line of a statement is an entry of its own
+    quoting: set[str] = set()  # PIDs in a quoted statement, whose lines are separate entries
     for found in filter(None, map(_JOURNAL_LINE.match, text.splitlines())):
         at_s, message = float(found["at"]), found["text"]
         if _QUOTES_SQL.search(message) or (found["pid"] in quoting and not _SEVERITY.search(message)):
@@ -206,7 +212,10 @@ def _journal_lines(text: str, unit: str, log: str) -> Iterator[_Line]:
 
 
 def _file_lines(text: str, written_s: float, log: str) -> list[_Line]:
-    """Return the lines that begin with a time. The file's time zone follows from when its last line was written."""
+    """Parse the lines that begin with a timestamp, and convert their times to UTC.
+
+    The time zone is inferred by comparing the last timestamp with the file's modification time, ``written_s``.
+    """
     lines = []
     for line in text.splitlines():
         if found := _LOCAL_TIME.match(line):

@@ -18,7 +18,8 @@ from outlast.timeout_scaling import scaled
 WATCH_S: Final = 5.0
 _EVERY_S: Final = 0.25
 
-# Every role sees a session's backend_xid. Its query takes pg_monitor, or the same role.
+# Finds other clients' sessions that write. Every role can see a session's backend_xid, but reading its query text
+# requires pg_monitor or the same role.
 _SESSIONS: Final = rf"""
 SELECT format('a session of %I in the database %I has written', usename, datname) FROM pg_stat_activity
 WHERE usename IS NOT NULL AND datname <> 'repmgr' AND application_name !~ '^({LOAD_NAME}|outlast|repmgrd?)( - |$)'
@@ -26,7 +27,8 @@ WHERE usename IS NOT NULL AND datname <> 'repmgr' AND application_name !~ '^({LO
     OR (state_change > now() - interval '1 min' AND query ~* '^\s*(insert|update|delete|merge)\s'
       AND strpos(query, '{LOAD_NAME}.') = 0))
 """
-# A database's counters include its catalogs, which Outlast changes in the attached database.
+# Counts the changed rows. The attached database is counted by table, because a database's counters include its
+# catalogs, which Outlast itself changes there.
 _COUNTERS: Final = f"""
 SELECT format('the table %I.%I', schemaname, relname), n_tup_ins + n_tup_upd + n_tup_del, true FROM pg_stat_user_tables
 WHERE schemaname NOT IN ('{LOAD_NAME}', 'repmgr') AND NOT starts_with(schemaname, 'pg_temp')
@@ -37,7 +39,9 @@ WHERE datname NOT IN (current_database(), 'repmgr')
 
 
 async def refuse_other_writers(cluster: AttachedServers) -> None:
-    """Watch the primary for ``WATCH_S``, unless other writers are allowed. A client that writes rarely can be missed.
+    """Raise an error if another client writes to the primary, unless the user has allowed other writers.
+
+    The primary is watched for only ``WATCH_S`` at a time, so a client that writes rarely can be missed.
 
     Raises:
         UnavailableError: Another client writes.
@@ -66,13 +70,13 @@ async def _evidence(primary: Connection) -> str:
     evidence, databases = await _watch(primary)
     if evidence or not databases:
         return evidence
-    # A database's counters also move once when autovacuum analyzes a table.
+    # Watch again to confirm, because a database's counters also change when autovacuum analyzes a table.
     evidence, again = await _watch(primary)
     return evidence or next((f"rows keep changing in {name}" for name in databases if name in again), "")
 
 
 async def _watch(primary: Connection) -> tuple[str, list[str]]:
-    """Return the certain evidence of one period, or "", and the other databases in which rows have changed."""
+    """Watch for one period. Return proof of another writer (or ""), and the other databases whose rows changed."""
     timeout_s, start_ns = scaled(LOOK_TIMEOUT_S), now_ns()
     before = {subject: count for subject, count, _ in await fetch_within(primary, _COUNTERS, timeout_s)}
     while seconds_between(start_ns, now_ns()) < WATCH_S:

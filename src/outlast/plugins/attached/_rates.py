@@ -17,7 +17,7 @@ def probe_rate_per_s(attached: AttachedSpec) -> float:
 
 
 def rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> float:
-    """Return the highest rate of a workload at which it and its pinned clients together stay within a limit."""
+    """Return the highest rate at which a workload and its pinned clients together stay within ``limit``."""
     nodes, follow = len(cluster.spec.nodes), spec.clients.follow
     each = pinned_rate_per_s(WORKLOADS[spec.name], cluster, replace(spec, rate_per_s=limit)) or 0.0
     return max(limit - nodes * each, limit * follow / (follow + nodes)) if follow else limit / nodes

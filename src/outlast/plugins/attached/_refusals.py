@@ -21,7 +21,7 @@ from outlast.run.plan import PlannedInjection, make_plan
 
 
 class RefusalKind(StrEnum):
-    """Why a drill is refused. Only the user's ``--allow`` stands in the way of the last two."""
+    """Why a drill is refused, hardest to overcome first. ``--allow`` can lift ``PERMISSION`` and ``SHARED``."""
 
     NOT_OFFERED = "not offered"
     LIMITS = "limits"
@@ -34,7 +34,7 @@ class DrillRefusal:
     """Why a drill may not run.
 
     Attributes:
-        grant: What ``--allow`` must add, or "" if no permission would help.
+        grant: The ``--allow`` value that would lift the refusal, or "" if no permission would help.
     """
 
     kind: RefusalKind
@@ -45,14 +45,18 @@ class DrillRefusal:
 def drill_refusal(attached: AttachedSpec, drill: DrillSpec) -> DrillRefusal | None:
     """Return the refusal that is hardest to overcome, or None.
 
-    A target such as ``primary`` counts as every host that it can become. The guards check again before each fault.
+    A target such as ``primary`` counts as every host that it can resolve to. The guards check again before each fault.
     """
     refusals = list(_refusals(attached, drill))
     return min(refusals, key=lambda refusal: list(RefusalKind).index(refusal.kind), default=None)
 
 
 def shared_refusal(attached: AttachedSpec, host: str, program: str | None) -> DrillRefusal | None:
-    """Refuse a fault on a program that serves another cluster too. None stands for the whole host."""
+    """Return a refusal if a fault would hit a program that another cluster shares, unless the user allows that.
+
+    Args:
+        program: The affected program, or None for the whole host.
+    """
     shared, grant = attached.host(host).shared, f"shared={host}"
     affected = [f"{name} ({why})" for name, why in shared.items() if program in (None, name)]
     if not affected or attached.allows(grant):
@@ -78,7 +82,7 @@ def takes_dcs_member(attached: AttachedSpec, fault: str, params: Mapping[str, JS
 
 
 def quorum_loss(attached: AttachedSpec, down: int) -> str:
-    """Return why the DCS cannot be without so many members, or "" if it can."""
+    """Return why the DCS would lose its quorum with ``down`` members down, or "" if it would keep it."""
     members = max(len(attached.dcs_hosts), len(attached.dcs))
     if not down or members - down > members // 2:
         return ""
@@ -133,7 +137,7 @@ def _not_offered(attached: AttachedSpec, step: PlannedInjection) -> str:
 
 
 def _possible_hosts(attached: AttachedSpec, target: str) -> tuple[Sequence[str], int]:
-    """Return the hosts that a target can become, and how many of them it selects."""
+    """Return the hosts that a target can resolve to, and how many of them it selects."""
     nodes, dcs = [node.name for node in attached.nodes], attached.dcs_hosts
     holders = [host.name for host in attached.hosts if host.virtual_addresses]
     choices: dict[str, tuple[Sequence[str], int]] = {

@@ -1,4 +1,4 @@
-"""A released function that Outlast itself does not use. ``moved.txt`` gives it its public name."""
+"""A public function that Outlast itself does not use. It is kept for compatibility, and ``moved.txt`` exports it."""
 
 from __future__ import annotations
 

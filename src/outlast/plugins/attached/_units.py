@@ -16,25 +16,31 @@ _BOOT_TARGET: Final = "multi-user.target"
 
 
 class HostUnits:
-    """Asks the agents about the units in ``hosts``. It changes nothing, and its probes raise HostError."""
+    """Queries the systemd units in ``hosts`` through the agents, and plans steps for them.
+
+    Nothing is changed on the machines. A failed query raises HostError.
+    """
 
     def __init__(self, attached: AttachedSpec, machines: Machines) -> None:
         self._attached, self._machines = attached, machines
 
     def of(self, host: str) -> dict[str, str]:
-        """Return the full name of each program's unit, for those that have one."""
+        """Return the full unit name of each of a host's programs. Programs without a unit are left out."""
         units = self._attached.host(host).units
         return {
             program: f"{unit.removesuffix('.service')}.service" for program, unit in units.items() if unit
         }
 
     def selector(self, host: str, program: str) -> str:
-        """Return the agent's name for a program's processes. A unit tells them from another instance's."""
+        """Return the agent's selector for a program's processes: its unit if it has one, to exclude other instances."""
         unit = self.of(host).get(program)
         return f"unit {unit}" if unit else program
 
     def steps(self, verb: str, units: Sequence[str]) -> list[Step]:
-        """Return the step that asks systemd for something. Whether a unit then works is the cluster's affair."""
+        """Return a step that runs ``systemctl VERB`` on the units, or no step if there are none.
+
+        The step does not wait, because whether the units then work is part of what the run tests.
+        """
         argv = ["systemctl", "--no-block", verb, *units]
         return [{"run": argv, "timeout_s": self._attached.command_timeout_s}] if units else []
 
@@ -45,7 +51,7 @@ class HostUnits:
         return base64.b64decode(encoded).decode(errors="replace")
 
     async def show(self, host: str, properties: str, units: Collection[str]) -> list[str]:
-        """Return the words in the values of some properties of units."""
+        """Return the values of the units' systemd properties, split at whitespace."""
         return (
             await self.output(host, "systemctl", "show", "--value", "-p", properties, "--", *units)
         ).split()
@@ -55,7 +61,7 @@ class HostUnits:
         return set(await (await self._machines.agent(host)).ask("running_units"))
 
     async def with_dependents(self, host: str, units: Collection[str]) -> list[str]:
-        """Return those of some units that run, and the running units that systemd would stop with them."""
+        """Return the given units that are running, and the running units that systemd would stop with them."""
         running = await self.running(host)
         found: list[str] = []
         added = running.intersection(units)
@@ -66,12 +72,15 @@ class HostUnits:
         return found
 
     async def not_at_boot(self, host: str, units: Sequence[str]) -> list[str]:
-        """Return the units that a boot does not start. One that is not enabled may still be wanted by another."""
+        """Return the units that do not start at boot. A disabled unit still starts if another unit pulls it in."""
         are_started = await asyncio.gather(*(self._starts_at_boot(host, unit) for unit in units))
         return [unit for unit, is_started in zip(units, are_started, strict=True) if not is_started]
 
     async def _starts_at_boot(self, host: str, unit: str) -> bool:
-        """``systemctl list-dependencies`` would also follow PartOf, which starts nothing."""
+        """Return whether the boot target pulls a unit in, directly or indirectly.
+
+        ``systemctl list-dependencies`` is not used, because it also follows PartOf, which starts nothing.
+        """
         found, added = set[str](), {unit}
         while added and _BOOT_TARGET not in added:
             found |= added
@@ -79,7 +88,7 @@ class HostUnits:
         return bool(added)
 
     def start_steps(self, host: str, units: Sequence[str]) -> list[Step]:
-        """Return the steps that start units. As in a boot, repmgrd does not start before its server has."""
+        """Return the steps that start units. PostgreSQL starts first, as in a boot, because repmgrd needs it."""
         server = self.of(host).get("postgres")
         if server not in units:
             return self.steps("start", units)
@@ -89,9 +98,11 @@ class HostUnits:
         return [{"run": argv, "timeout_s": timeout_s}, *self.steps("restart", others)]
 
     async def expected_after_boot(self, host: str) -> list[str]:
-        """Return the running units that must come back after a boot. PostgreSQL has health checks of its own.
+        """Return the running units that must run again after a boot.
 
-        A former primary may keep a program stopped that runs on no other node, and repmgrd needs its server.
+        PostgreSQL is left out because it has its own health checks, and repmgrd because it depends on PostgreSQL.
+        Except for the DCS, a program that runs on no other node is left out too, because it may run only on the
+        primary.
         """
         nodes = {node.name for node in self._attached.nodes}
         programs = await self._running_programs(host) - {"postgres", "repmgrd"}
@@ -101,7 +112,7 @@ class HostUnits:
         return sorted({self.of(host)[program] for program in programs})
 
     async def lacks_dcs(self, host: str) -> bool:
-        """Return whether a host's member of the DCS is not known to run."""
+        """Return True unless the host's DCS member is confirmed to be running and not suspended."""
         try:
             agent = await self._machines.agent(host)
             for program in self._attached.host(host).units.keys() & DCS_PROGRAMS:

@@ -24,14 +24,15 @@ async def reset_warnings(
     stalls_manager = fault == "process_pause" and params.get("process", SERVER) in (SERVER, "postgres")
     if not (stops_manager or stalls_manager) or (fault == "host_power_off" and is_hook):
         return []
-    # The manager's loop can hang in a query to a paused server.
+    # Pausing PostgreSQL can also trigger the watchdog, because the manager's loop can hang in a query to it.
     cause = f"{manager} is stopped" if stops_manager else f"{manager} waits for the paused server"
     primary, lines = await cluster.primary(), []
     for target in targets:
         host = cluster.node_hosts.hosts.get(target) if cluster.node_hosts else None
         watchdog = host.watchdog if host else None
         if watchdog and watchdog.is_armed:
-            # A power-off disarms the watchdog, unless its driver has nowayout.
+            # After a power-off, a reset is only possible: the fault disarms the watchdog, unless its driver has
+            # nowayout.
             verb = "will" if stops_manager and not is_hook and fault != "host_power_off" else "may"
             lines.append(
                 f"{target}: the watchdog {watchdog.device} {verb} reset this host if {cause} for longer "

@@ -56,7 +56,7 @@ class ApiTls:
             raise ConfigError(
                 f"cannot read a PEM certificate from {self.ca}: {error}", key="api_ca"
             ) from None
-        # Python 3.13 turns this on, and then refuses the private CAs that a plain `openssl req` makes.
+        # Python 3.13 enables strict X.509 checks, which reject the private CAs that a plain `openssl req` creates.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         try:
             if self.cert:

@@ -56,7 +56,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
 
 
 async def _client_path(cluster: AttachedServers) -> list[Diagnosis]:
-    """Check the entry point and the services of a cluster that was attached by its hosts."""
+    """Check the clients' entry point and the systemd services of a cluster that was attached with ``ssh://``."""
     attached, found = cluster.attached, []
     if attached.hosts and attached.clients and not attached.client_machines:
         trouble = await route_trouble(cluster)

@@ -60,7 +60,7 @@ class AttachedServers(FeaturedServers):
     relayed_timeouts: tuple[str, ...] | None = None
     """If all connections go through a relay, the client timeouts that still work. Otherwise None."""
     _needs_candidate = True
-    """Whether a fault is refused unless a standby could take over. A scratch copy of a single server has none."""
+    """Whether a fault requires a standby that could take over. It is off for a scratch copy of a single server."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab
@@ -78,12 +78,12 @@ class AttachedServers(FeaturedServers):
         self.witnesses: list[Witness] = []
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
         self.node_hosts: NodeHosts | None = None
-        """What the guards have observed on the nodes' machines for the current run."""
+        """The facts that the safety guards have observed on the nodes' machines for the current run."""
         self._run_notes: Mapping[str, JSON] = {}
         self.host_versions: Mapping[str, str] = {}
         """The versions of the hosts' programs, if an assessment has read them."""
         self.sound_hosts: NodeHosts | None = None
-        """What an earlier run of the same assessment has observed there, if it found no error."""
+        """The ``node_hosts`` of an earlier run of the same assessment, kept for reuse if they showed no error."""
 
     @cached_property
     def identity(self) -> IdentityCheck:
@@ -147,7 +147,8 @@ class AttachedServers(FeaturedServers):
         """Probe all servers concurrently. The result for an unreachable server holds the error."""
         await self.reach()
         nodes = self.attached.nodes
-        # A relay gives up on a dead server by itself, and on a busy machine it is slow to reach a healthy one.
+        # Allow a longer connect timeout through a relay: it can be slow on a busy machine, and it detects a dead server
+        # by itself.
         wait = {} if self.relayed_timeouts is None else {"connect_timeout": str(int(LOOK_TIMEOUT_S))}
         return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
@@ -181,7 +182,7 @@ class AttachedServers(FeaturedServers):
         return as_view(describe(tuple(server.place for server in seen), seen, None), self._nodes)
 
     async def primary(self) -> str | None:
-        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        """Return the node that accepts writes, or None. If several do, return the one on the newest timeline."""
         return (await self.view()).primary
 
     async def connect(
@@ -192,8 +193,7 @@ class AttachedServers(FeaturedServers):
         Unqualified table names resolve to Outlast's schema.
 
         Args:
-            user: If this is the spec's user, the connection assumes the workload's role. Other values are
-                ignored.
+            user: If this is ``LOAD_NAME``, the connection assumes the workload's role. Other values are ignored.
         """
         await self.reach()
         confined = self.load_options if user == LOAD_NAME else IN_SCHEMA
@@ -238,13 +238,13 @@ class AttachedServers(FeaturedServers):
         routes = []
         for role, wish in ROLES.items():
             params = usual
-            # The route that a platform adds leads only to the primary.
+            # Use a platform's Service only for the primary's route, because it never leads to a standby.
             if own := self.reached().clients if role is Role.PRIMARY else self.attached.clients:
                 params = {key: value for key, value in usual.items() if key not in ("host", "port")}
                 params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
             dsn = make_conninfo("", **params | options)
-            # A discovered entry point is used as it is stated. PgBouncer can go on telling new clients that a
-            # promoted server is a standby, which stops only those that ask for a primary.
+            # Do not add target_session_attrs to an entry point that was discovered over SSH. PgBouncer can keep
+            # reporting a promoted server as a standby, which would lock out only the clients that ask for a primary.
             if not (own and self.attached.hosts and role is Role.PRIMARY):
                 dsn = make_conninfo(dsn, target_session_attrs=wish)
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))

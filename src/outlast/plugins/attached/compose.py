@@ -102,7 +102,7 @@ async def discover_project(
             via=f"docker://{container.name}",
         )
         for node in found.nodes
-        if (container := places.get((node.host, node.port)))  # replication may lead out of the project
+        if (container := places.get((node.host, node.port)))  # a replication peer may be outside the project
     )
     return replace(
         found,
@@ -122,7 +122,7 @@ def passwords(running: Sequence[ProjectContainer]) -> str:
         return ""
     lines = []
     for container in running:
-        # A standby's environment may have no password.
+        # Fall back to the other containers' passwords, because a standby's environment may have none.
         logins = _logins([container]) or _logins(running)
         for host in (*container.addresses, *(place[0] for place in container.ports.values() if place)):
             lines += [(host, "*", "*", user, password) for user, password in logins.items()]
@@ -146,7 +146,7 @@ def _runs(container: ProjectContainer, process: re.Pattern[str]) -> bool:
 
 
 def _place(server: ProjectContainer) -> Place:
-    """Return an address at which this machine reaches a container's server: its own, or else a published port."""
+    """Return an address at which this machine reaches a container's server: its IP address, or a published port."""
     settings = "\n".join((*server.commands, f"PGPORT={server.environment.get('PGPORT')}"))
     told = re.findall(r"(?:postgres .*(?:port=|-p )|PGPORT=)(\d{1,5})\b", settings)
     for port in dict.fromkeys((*map(int, told), 5432, *server.ports)):

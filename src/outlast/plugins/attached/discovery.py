@@ -119,8 +119,8 @@ def _server_dsns(found: _Findings) -> dict[str, str]:
 
 async def _settle_identity(found: _Findings) -> None:
     """Keep only the members of the servers' own cluster, and record its identifiers. Raises ClusterError."""
-    # Seen from this machine, the addresses that a proxy lists may belong to a different cluster than the one
-    # behind it.
+    # Behind a proxy, identify the cluster through the proxy. From this machine, the addresses that the proxy lists may
+    # lead to a different cluster.
     servers, _silent = await identify_all({"": found.clients} if found.clients else _server_dsns(found))
     system_ids = {server.system_id for server in servers.values()} - {""}
     if any(member.scope for member in found.members):
@@ -266,8 +266,8 @@ def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
 def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[ListedMember]) -> str:
     """Return a member's API URL, or "" if both the server and the manager were reached through forwarded ports.
 
-    The addresses that the manager reports then belong to another network, and may lead to other machines
-    here.
+    In that case, the addresses that the manager reports belong to another network. From this machine, they may lead to
+    other hosts.
     """
     forwarded = [
         member.api for member in listed if member.api and is_local(urlsplit(member.api).hostname or "")

@@ -13,7 +13,7 @@ from outlast.plugins.attached.spec import AttachedSpec
 
 
 async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
-    """Return ``environment`` for a lab, with the relay open if its platform needs one. Raises OutlastError."""
+    """Return the libpq environment for a lab, and open the relay if its platform needs one. Raises OutlastError."""
     attached = spec.attached(lab)
     direct = environment(attached, node)  # rejects an unknown node before anything starts
     if attached.borrows_password and attached.secrets:
@@ -26,7 +26,8 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
 
     cluster = attached_cluster(lab, attached.cluster(), attached)
     await cluster.reach()
-    # A relay accepts connections even for a server that is down, and then libpq tries no other.
+    # Connect to one node only: a relay accepts connections even for a server that is down, so libpq would not try the
+    # next host.
     if (node := node or await cluster.primary()) is None:
         raise ClusterError(
             "no node currently accepts writes", hint="check outlast status, or choose a node with --node"

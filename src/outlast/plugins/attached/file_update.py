@@ -38,7 +38,7 @@ class StatedOptions:
     ssh: bool = False
 
     def states(self, parameter: str, value: str) -> bool:
-        """Return whether a connection string gives a parameter this value, itself or through a service."""
+        """Return whether a command-line connection string sets ``parameter`` to ``value``, or names a service."""
         dsns = [
             conninfo_to_dict(source)
             for source in self.sources
@@ -52,8 +52,8 @@ async def update_file(
 ) -> tuple[AttachedSpec, list[str]]:
     """Merge a discovered cluster into its existing file. Return the cluster to attach, and notes for the user.
 
-    Discovery grants nothing: the result has only those ``allow`` entries of the file that its lab already
-    has. Raises ConfigError, and leaves the file unchanged, unless it is an attach file of the same cluster.
+    Discovery grants no permissions: the result keeps only the file's ``allow`` entries that the lab already has. Raises
+    ConfigError, and leaves the file unchanged, if it is not a cluster file for the same cluster.
     """
     old = _read(path)
     lab = _lab(old.name)
@@ -155,7 +155,7 @@ def _changes(
 
 
 async def _with_hosts(old: AttachedSpec, found: AttachedSpec, stated: StatedOptions) -> AttachedSpec:
-    """Add what was discovered over SSH. The file's values win, except for what the command line states."""
+    """Merge in what was discovered over SSH. The file's values take precedence, unless the command line sets them."""
     hosts = {host.name: host for host in old.hosts}
     for new in found.hosts:
         host = hosts.get(new.name, new).with_observed(new.shared)
@@ -184,7 +184,7 @@ async def _with_hosts(old: AttachedSpec, found: AttachedSpec, stated: StatedOpti
 
 
 def _ssh_options(old: tuple[str, ...], found: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the file's options with the configuration file through which the hosts were just reached."""
+    """Merge the SSH options. A newly given ``-F`` configuration file replaces the one in the cluster file."""
     if "-F" in old:
         at = old.index("-F")
         return (*old[:at], *found[found.index("-F") :], *old[at + 2 :]) if "-F" in found else old

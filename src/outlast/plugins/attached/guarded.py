@@ -42,7 +42,7 @@ class AttachedCluster(AttachedServers):
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
     _in_place_type = "outlast.plugins.attached._assess.in_place:InPlace"
-    """The class that runs ``outlast assess --in-place`` on it."""
+    """The import path of the class that runs ``outlast assess --in-place`` on this kind of cluster."""
 
     @cached_property
     def _logs(self) -> HostLogs:
@@ -59,7 +59,7 @@ class AttachedCluster(AttachedServers):
         return await self._logs.collect(since_ns)
 
     async def view(self) -> ClusterView:
-        """Return the servers' state. After a boot, the machine's other services must be back too."""
+        """Return the servers' state. After a reboot, the cluster is ready only once the other services run again."""
         view = await super().view()
         if view.missing or not self.attached.hosts or not self.machines.owed:
             return view
@@ -73,7 +73,7 @@ class AttachedCluster(AttachedServers):
         return await self.machines.server_processes(node)
 
     def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
-        """Return what those processes wait for."""
+        """Return what each of a server's processes is waiting for, according to its process title."""
         return process_watch.waits(processes)
 
     async def entry_host(self) -> str | None:
@@ -93,7 +93,7 @@ class AttachedCluster(AttachedServers):
         return kind if isinstance(kind, GuardedFault) else GuardedFault(kind, self)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill within ``limits``. Raises UnavailableError for one that may not run."""
+        """Return the drill capped by ``limits``. Raises UnavailableError if the drill may not run."""
         from outlast.plugins.attached.safety_limits import limited
 
         return limited(drill, self.attached, self)
@@ -205,7 +205,7 @@ class ManagedCluster(AttachedCluster):
         found = await find_candidates(self, view)
         if reason := found.refusal(target):
             raise ClusterError(f"cannot switch over: {reason}", hint=found.hint)
-        # A manager knows its own priorities, so it may choose if it checks lag and no standby is a bad choice.
+        # Let the manager choose by its own priorities only if it checks lag and every possible choice is safe.
         if target is None and not (getattr(self._manager, "checks_lag", False) and found.is_any_choice_safe):
             target = found.proven[0]
         await self._manager.switchover(old, target)

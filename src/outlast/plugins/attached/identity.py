@@ -64,7 +64,7 @@ class Witness(Protocol):
     """Something through which Outlast acts on a cluster: a manager's endpoint, or a transport."""
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise an OutlastError if it does not belong to these servers, given by node. Changes nothing."""
+        """Raise an OutlastError unless this witness belongs to ``servers``, which are keyed by node. Read-only."""
         ...
 
 
@@ -170,7 +170,7 @@ class IdentityCheck:
         """
         reached = await identify(dsn)
         self._check_system_id("the client connection string", reached)
-        # A proxy may send a read to a standby that is not attached.
+        # Check only a primary, because a proxy may send a read to a standby that is not attached.
         if not reached.is_standby and all(
             server.started_otherwise(reached.started) for server in servers.values()
         ):

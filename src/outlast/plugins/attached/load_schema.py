@@ -74,7 +74,7 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
             await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
             await primary.execute(f"COMMENT ON ROLE {LOAD_NAME} IS '{MARK}'")
             for member in (sql.SQL("CURRENT_USER"), *map(sql.Identifier, members)):
-                # In UTF-8 whatever the database's encoding, because those are the bytes that the user logs in with.
+                # Send UTF-8 whatever the database's encoding, because the user logs in with those bytes.
                 await primary.execute(f"GRANT {LOAD_NAME} TO {member.as_string()}".encode())
         owner = LOAD_NAME if creates_roles else "CURRENT_USER"
         await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")
@@ -104,7 +104,8 @@ async def drop(primary: Connection) -> list[str]:
 
 async def active_clients(primary: Connection) -> int:
     """Return how many workload clients, from any machine, were active in the last 3 s. Raises psycopg.Error."""
-    # A pooler's connections keep the name of an earlier client, but no workload runs without its schema.
+    # Also require the schema: a pooler's connections keep an earlier client's application_name, but no workload runs
+    # without its schema.
     is_active = f"state_change > now() - interval '3 s' AND to_regnamespace('{LOAD_NAME}') IS NOT NULL"
     return len(await _rows(primary, f"{_CLIENTS} AND {is_active}"))
 

@@ -42,7 +42,10 @@ PARAMETERS: Final = (
     *("wal_sender_timeout", "wal_receiver_timeout", "wal_receiver_status_interval", "restart_after_crash"),
     *("wal_retrieve_retry_interval", "hot_standby_feedback", "max_standby_streaming_delay"),
 )
-"""The parameters that affect what a failure costs. No others are copied, so no address, command or secret is."""
+"""The PostgreSQL parameters that affect downtime and data loss.
+
+Only this allowlist is queried, so that no address, command or secret is copied.
+"""
 _DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
 _QUERY: Final = (
     f"SELECT name, current_setting(name) FROM pg_settings WHERE name = ANY('{{{','.join(PARAMETERS)}}}')"
@@ -53,7 +56,7 @@ _REPLACED: Final = (
 )
 """The keys for which the running cluster overrides any configuration files that are imported with it."""
 _TRACE: Final = 6
-"""The strength of a claim about the system that is based only on a manager's traces on the servers."""
+"""The confidence score for a system that is inferred only from a manager's traces on the servers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +92,7 @@ class LiveImporter:
                 draft.retract(path, "overridden by the running cluster's setting", harmless=True)
         draft.take(at, ("name",), cluster_name(self.attached.name))
         self._take_manager(draft, at)
-        compare_placement(draft)  # while the nodes still have the addresses in the files
+        compare_placement(draft)  # must run while the nodes still have the addresses from the files
         compare_hba(draft, at)
         has_rules, draft.hba, draft.logins = bool(draft.hba), [], []
         self._take_nodes(draft, at)
@@ -143,7 +146,7 @@ class LiveImporter:
         for fact in (Fact.NODES, Fact.ROLES):
             draft.evidence.pop(fact, None)
         if len(draft.nodes) == 1 and draft.options.nodes is None:
-            # unlike a single node's file, this describes the entire cluster
+            # Keep exactly one node: unlike a single node's configuration file, this describes the entire cluster.
             draft.options = replace(draft.options, nodes=1)
 
     def _take_sync(self, draft: Draft, at: At, names: str) -> None:

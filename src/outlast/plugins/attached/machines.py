@@ -38,10 +38,10 @@ HERE: Final = "this machine"
 """The machine on which hooks run. It has an agent too, so that hooks are undone if Outlast is killed."""
 
 BOOT_S: Final = 600.0
-"""How long a machine may be away in a reboot. A server's firmware alone can take minutes."""
+"""The seconds that a machine may be unreachable during a reboot. A server's firmware alone can take minutes."""
 _RECONNECT_S: Final = 1.0
 _IDENTITIES: Final = "machines.json"
-"""The file in the lab's directory that has the identity of each machine without a node."""
+"""The file in the lab's directory that stores the identity of each machine that runs no database node."""
 
 _BACKEND: Final = """
 SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port')::int
@@ -66,10 +66,10 @@ class MachineFacts:
 
 @dataclass(frozen=True, slots=True)
 class MachineState:
-    """What ``remote_agent.machine`` reports. The addresses and gateways are those of IPv4.
+    """A machine's state as ``remote_agent.machine`` reports it. Only IPv4 addresses and gateways are listed.
 
     Attributes:
-        sessions: The client's address and port and the server's, for the agent's SSH session.
+        sessions: The agent's SSH session, as (client address, client port, server address, server port).
     """
 
     identity: str
@@ -117,20 +117,23 @@ class Machines:
         self.broken: list[str] = []
         """The targets of the faults that are not healed yet, for the quorum guard."""
         self.without_dcs: list[str] = []
-        """Those of them on which a DCS member would be affected."""
+        """The entries of ``broken`` whose fault would also take down a DCS member there."""
         self.states: dict[str, MachineState] = {}
         """What each machine reported when its latest agent started."""
         self.reboots: dict[tuple[str, str], int] = {}
-        """When a machine booted again, by its name and the ID of the boot that ended."""
+        """The monotonic time of each reboot, by the machine's name and the ID of the boot that ended."""
         self.events: list[Said] = []
-        """What Outlast has noticed on the machines, for their logs."""
+        """The events that Outlast itself noticed on the machines. They are added to the copied logs."""
         self.owed: dict[str, list[str]] = {}
-        """The units that ran on a machine before it booted, and have not been seen since."""
+        """For each rebooted machine, the units that must run again before the cluster counts as healthy."""
         self.left_down: set[str] = set()
-        """The nodes whose server only an operator may start."""
+        """The nodes whose server Outlast leaves stopped, for an administrator to start."""
 
     async def pin(self) -> None:
-        """Record which machines without a node were attached. One that does not answer is refused until the next."""
+        """Record the identity of each machine that runs no database node.
+
+        A machine that does not answer is not recorded, so it is refused until the cluster is attached again.
+        """
         try:
             await asyncio.gather(*map(self.agent, self._others), return_exceptions=True)
         finally:
@@ -239,10 +242,12 @@ class Machines:
         return [ProcessInfo(pid, parent, "postgres", "S", title) for pid, parent, title in running]
 
     async def holder_of(self, place: str) -> str | None:
-        """Return the machine that has an IPv4 address now. A frozen one still has it, so the others come first.
+        """Return the machine that currently holds an IPv4 address, or None.
+
+        Machines with an active fault are asked last, because a frozen machine still holds an address that has moved.
 
         Args:
-            place: The address, or its name on this machine.
+            place: The address, or a host name that this machine resolves to it.
         """
         if named := [node.name for node in self._attached.nodes if node.host == place]:
             return named[0]
@@ -328,8 +333,9 @@ class Machines:
     def ssh_callers(self, name: str) -> tuple[set[int], list[tuple[str, int]]]:
         """Return the ports and callers that a packet filter must spare. See ``ruleset.silence_table``.
 
-        Outlast may need a second session to undo a fault. If it comes through a host of the cluster, only the
-        present one is spared, because that host's own sessions must not get through.
+        Outlast may need a second SSH session to undo a fault, so its whole address is spared. If Outlast connects
+        through one of the cluster's hosts, only the current session is spared, because that host's other connections
+        must be blocked.
         """
         sessions = self.states[name].sessions
         inside = {
@@ -339,7 +345,10 @@ class Machines:
         return {port for _peer, _peer_port, _own, port in sessions}, callers
 
     async def _identify_other(self, name: str) -> MachineFacts:
-        """Prove that ``via`` leads to the machine that was attached. A clone has its identity, but not its address."""
+        """Verify that ``via`` leads to the machine that was attached, and return the machine's facts.
+
+        The address is checked too, because a cloned machine has the same identity.
+        """
         state, address = await self.state(name), self._attached.host(name).address
         pinned = json.loads(self._identities.read_text()) if self._identities.exists() else {}
         if pinned.get(name) != state.identity:

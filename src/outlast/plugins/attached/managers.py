@@ -53,7 +53,7 @@ class PrimaryManager(Protocol):
         ...
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise WrongTargetError if it answers, and does not manage these servers. See ``identity.Witness``."""
+        """Raise WrongTargetError if the manager answers but does not manage these servers. See ``identity.Witness``."""
         ...
 
     async def switchover(self, leader: str, target: str | None) -> None:
@@ -109,11 +109,11 @@ class ListedMember:
     """A node as a manager lists it. The optional strings are "" if unknown.
 
     Attributes:
-        leads: Whether the manager considers it the leader.
-        api: The URL of its REST API.
-        scope: The manager's name for its cluster.
-        system_id: The system identifier of its cluster.
-        slot: The replication slot that its peers keep for it.
+        leads: Whether the manager considers this member the leader.
+        api: The URL of the member's REST API.
+        scope: The manager's name for the member's cluster.
+        system_id: The PostgreSQL system identifier of the member's cluster.
+        slot: The name of the replication slot that the other members keep for this member.
     """
 
     name: str
@@ -167,9 +167,9 @@ class ManagerAttachment:
         process: The manager's program on each node, or "" if it has none that Outlast may signal.
         feeds_watchdog: Whether that program can arm a watchdog, which resets the machine if the program stops.
         monitor: The manager's own PostgreSQL server, if it has one.
-        superusers: The environment variables from which its images take a password, each with the variable
-            for the user name.
-        sign: A query that returns a row on a server that seems to be managed by it, or "".
+        superusers: The environment variables from which the manager's container images read a password, each with the
+            variable for the user name.
+        sign: A query that returns a row if a server appears to be managed by this manager, or "".
         how_to_reach: What the user should add to ``outlast attach`` if ``sign`` matches but the manager was
             not found.
     """

@@ -38,8 +38,8 @@ class Platform(ABC):
     """Decides how the nodes of a cluster are reached, and how faults are injected into them.
 
     Attributes:
-        name: The key of its section in a cluster's file.
-        scheme: How the URLs of its clusters begin.
+        name: The key of the platform's section in a cluster file.
+        scheme: The prefix of the platform's cluster URLs, such as ``k8s://``.
         spec_type: The subclass of ``AttachedSpec`` for a file that has this section.
     """
 
@@ -49,7 +49,7 @@ class Platform(ABC):
 
     @abstractmethod
     async def discover(self, request: PlatformRequest) -> Any:
-        """Return the ``spec_type`` of a cluster, with the user's edits from the earlier file. Changes nothing."""
+        """Discover a cluster as a ``spec_type``, keeping the user's edits from the earlier file. Changes nothing."""
 
     @abstractmethod
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: Any) -> Cluster:
@@ -60,5 +60,5 @@ PLATFORMS = Registry[Platform]("platforms", Platform)
 
 
 def platform_of(source: str) -> Platform | None:
-    """Return the platform whose URL a source is, if any."""
+    """Return the platform whose URL scheme ``source`` starts with, or None."""
     return next((platform for platform in PLATFORMS.values() if source.startswith(platform.scheme)), None)

@@ -22,7 +22,7 @@ class AttachedRuntime:
         return f"Outlast cannot control the {ability} of an attached cluster's hosts"
 
     async def create(self, folder: Path, plan: LabPlan) -> AttachedLab:
-        """Raise UnavailableError."""
+        """Raise UnavailableError, because Outlast cannot start an attached cluster."""
         raise UnavailableError(
             "Outlast cannot start an attached cluster",
             hint="start the cluster yourself, then run outlast attach",
@@ -33,7 +33,7 @@ class AttachedRuntime:
         return AttachedLab.open(folder)
 
     def remains(self, folder: Path) -> AttachedLab:
-        """Return a lab of which only the directory is known."""
+        """Return a handle that can destroy the lab, using only its directory."""
         return AttachedLab(folder, ())
 
     def require(self, lab: Lab, act: str) -> None:

@@ -40,7 +40,7 @@ EVERY_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 3.0
 MB: Final = 1024**2
 _LAST_HEAL_S: Final = 5.0
-"""How long a run of exactly limits.duration may take to heal its last fault."""
+"""The seconds beyond ``limits.duration`` that a run may take to heal its last fault."""
 
 
 def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = None) -> DrillSpec:
@@ -142,7 +142,7 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
         if not any(worker.ok for worker in counts):
             loaded_ns = now_ns()
         load_s = seconds_between(loaded_ns, now_ns())
-        # A fault that waits for the clients to recover prolongs the run.
+        # Check the duration here too, because a fault that waits for the clients to recover prolongs the run.
         if limits.duration_s and load_s > limits.duration_s + _LAST_HEAL_S and journal.entries(cluster.lab):
             _hold("limits.duration", load_s, limits.duration_s)
         _hold(
@@ -150,7 +150,7 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
             sum(count.ok for count in counts) + probe.refreshed().commits,
             limits.operations,
         )
-        # Standbys refuse every write of the clients that are pinned to them.
+        # Ignore the errors of pinned clients, because standbys refuse all of their writes.
         application = [worker for worker in counts if not is_probe_name(worker.worker)] or counts
         _hold("abort_when.errors", sum(count.fail + count.info for count in application), abort_when.errors)
         await check_alerts(abort_when)
@@ -168,7 +168,10 @@ def _hold(key: str, value: float, limit: float | None) -> None:
 
 
 async def _sample(cluster: AttachedServers, recordings: Path) -> list[tuple[float, float]]:
-    """Return each node's usage. Also record its server's start time, which may identify it in the recordings."""
+    """Return each node's schema size and replay lag.
+
+    This also records each server's start time, by which the recorded operations may identify the server.
+    """
     return await asyncio.gather(*(_usage(cluster, node.name, recordings) for node in cluster.spec.nodes))
 
 

@@ -54,7 +54,7 @@ _QUALIFIED: Final = (
     "rw-register",
     "set",
 )
-"""The workloads whose statements use nothing but their ``tables``, so that ``WorkerConfig.schema`` confines them."""
+"""The workloads that use only their declared ``tables``, so that ``WorkerConfig.schema`` can confine them."""
 _CLIENT_RIGHTS: Final = f"""
 SELECT current_schemas(false)::text[], current_user, current_database(),
   (SELECT pg_has_role(nspowner, 'USAGE') FROM pg_namespace WHERE nspname = '{LOAD_NAME}')
@@ -235,7 +235,7 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
                     connection, f"SELECT {SERVER_ADDRESS}", SQL_TIMEOUT_S
                 )
     shared = Counter(addresses.values())
-    # A pooler on any node reaches its own server at a local address.
+    # Leave out local addresses: a pooler on any node reaches its own server at one, so they identify no node.
     names = {
         address: name
         for name, address in addresses.items()
@@ -268,7 +268,10 @@ async def _refresh_sync(cluster: AttachedServers) -> None:
 
 
 async def _probe_as_clients(cluster: AttachedServers) -> None:
-    """Probe the refused functions and synchronous_commit as a workload client, whose role and route may differ."""
+    """Find the SQL functions that a workload client may not call, and read the client's synchronous_commit.
+
+    This connects as a client does, because the client's role and route may differ from those of Outlast's probes.
+    """
     if cluster.sync.mode == UNKNOWN:
         await _refresh_sync(cluster)
     routed = (await cluster.machines.client_dsns(cluster.routes()[0].dsn))[0]
@@ -336,7 +339,7 @@ def require_confined(cluster: AttachedServers, workloads: Sequence[WorkloadSpec]
     """Raise UnavailableError unless the route confines its clients, or the workloads name their schema.
 
     Args:
-        workloads: Empty if something else will use the route, such as a test of the user's.
+        workloads: The workloads to run. This is empty if something else uses the route, such as a user's test.
     """
     if cluster.route_refusal and not (workloads and all(spec.name in _QUALIFIED for spec in workloads)):
         raise UnavailableError(

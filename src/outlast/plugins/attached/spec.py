@@ -62,13 +62,16 @@ GRANTS: Final[Mapping[str, str]] = {
 """The actions that the user can allow on an attached cluster, besides ``faults=NAME``."""
 
 ALL_FAULTS: Final = "faults=all"
-"""Allows every offered fault and switchovers. It never implies ``shared=HOST``."""
+"""The permission for switchovers and the offered faults.
+
+It does not include ``shared=HOST``, or the Kubernetes faults that must be allowed by name.
+"""
 
 OTHER_WRITERS: Final = "other-writers"
-"""Allows an assessment although other clients write to the cluster."""
+"""The permission to run an assessment although other clients write to the cluster."""
 
 REBUILDS: Final = "rebuilds"
-"""Allows an assessment to run failures after which a known bug can leave the standbys in need of a rebuild."""
+"""The permission to test failures after which a known Patroni bug can force a rebuild of the standbys."""
 
 PERMISSIONS: Final = (
     f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}, {REBUILDS}"
@@ -94,7 +97,7 @@ OFFERED_FAULTS: Final = (
 """Faults that need no hook."""
 
 OBSERVED: Final = "observed: "
-"""The start of a reason in ``shared`` that Outlast found itself, and replaces when it observes the host again."""
+"""The prefix of the reasons in ``shared`` that Outlast wrote. They are replaced when the host is observed again."""
 
 _UNIT_FAULTS: Final = ("host_shutdown", "service_stop")
 """Further faults that need no hook, if ``hosts`` lists systemd units."""
@@ -107,7 +110,7 @@ LOCAL: Final = "local"
 _SECRET: Final = re.compile(r"(?i)\bpassword\s*=|://[^/@\s]*:[^/@\s]+@")
 _VIA: Final = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?|docker://\w[\w.-]*")
 _NO_UNIT: Final = "none"
-"""How a file writes an empty unit, because empty values are left out."""
+"""The value that stands for "no unit" in a cluster file, where an empty string would be omitted."""
 _HOST: Final = re.compile(r"[^\s,'\"\\=]+")
 
 
@@ -273,9 +276,9 @@ class AttachedNode:
 
     Attributes:
         host: The address at which this machine reaches the server, together with ``port``.
-        api: The URL of its manager's REST API, or "".
-        via: How to run commands on its machine. See hosts/attached/transport.py.
-        address: The address at which its peers reach it, if Outlast's connections arrive at a different one.
+        api: The URL of the cluster manager's REST API on this node, or "".
+        via: How to run commands on the node's machine. See hosts/attached/transport.py.
+        address: The address at which the other nodes reach the server, if Outlast connects to a different one.
     """
 
     name: Name
@@ -291,11 +294,11 @@ class AttachedHost:
     """A machine of the cluster. A node's machine has the node's name.
 
     Attributes:
-        via: How to run commands on it. See hosts/attached/transport.py.
-        address: The address at which the other machines reach it.
-        units: The systemd unit of each program that it runs, such as ``{patroni: patroni@15-main}``. The unit is
-            "" for a program that has none of its own, such as a PostgreSQL that Patroni starts.
-        virtual_addresses: The addresses that it may hold, and that move to another machine if it fails.
+        via: How to run commands on the machine. See hosts/attached/transport.py.
+        address: The address at which the other machines reach this one.
+        units: The systemd unit of each program on the machine, such as ``{patroni: patroni@15-main}``. The unit is ""
+            for a program without its own unit, such as a PostgreSQL that Patroni starts.
+        virtual_addresses: The virtual IP addresses that the machine may hold. They move if the machine fails.
         shared: The programs that also serve another cluster, or may do so, each with the reason.
     """
 
@@ -322,8 +325,8 @@ class AttachedSpec:
         hosts: Every machine, including the nodes'. It is empty if the cluster was attached by a DSN or a URL.
         system_id: The PostgreSQL system identifier, which is pinned when the cluster is attached.
         scope: The manager's name for the cluster, pinned like ``system_id``.
-        api_ca: With ``api_cert`` and ``api_key``, the certificate files for the manager's API. See
-            ``ApiTls``.
+        api_ca: The CA file for the manager's API. ``api_cert`` and ``api_key`` are the client certificate and its key.
+            See ``ApiTls``.
         user: The database user, or "" for libpq's default.
         borrows_password: Whether each command reads the superuser's password from Patroni's configuration on
             the hosts. libpq's own passwords come first.
@@ -337,7 +340,7 @@ class AttachedSpec:
         allow: The actions that are permitted.
         dcs: The addresses at which the nodes reach the etcd members or the monitor.
         start: The command that starts a node's manager on its machine, or its server if there is no manager.
-        sudo: With ``python`` and ``ssh_options``, how agents are started.
+        sudo: Whether agents are started with sudo. ``python`` and ``ssh_options`` also control how they start.
         hooks: The user's hooks, by the name of the fault that each replaces.
         command_timeout_s: The timeout of ``start`` and of hooks.
     """
@@ -450,7 +453,7 @@ class AttachedSpec:
 
     @property
     def dcs_hosts(self) -> tuple[str, ...]:
-        """The machines that run a member of the DCS. ``dcs`` tells Consul's servers from its other agents."""
+        """The machines that run a DCS member. A Consul host counts only if ``dcs`` lists it, unless none is listed."""
         hosts = [host for host in self.hosts if not host.units.keys().isdisjoint(DCS_PROGRAMS)]
         listed = {member.partition(":")[0] for member in self.dcs}
         servers = [host for host in hosts if "consul" not in host.units or host.address in listed]
@@ -472,13 +475,13 @@ class AttachedSpec:
 
     @property
     def attachment(self) -> SwitchoverAttachment | None:
-        """What its manager's plugin provides; None without a manager."""
+        """The attachment plugin of the cluster's manager, or None if there is no manager."""
         found = None if self.manager == NO_MANAGER else ATTACHMENTS[self.manager]
         return found if isinstance(found, SwitchoverAttachment) else None
 
     @property
     def access(self) -> ManagerAccess:
-        """How its manager is reached."""
+        """The settings that are needed to reach the cluster's manager."""
         apis = {node.name: node.api for node in self.nodes if node.api}
         places = {node.name: (node.host, node.port) for node in self.nodes}
         return ManagerAccess(
@@ -510,15 +513,15 @@ class AttachedSpec:
 
     @property
     def tls(self) -> ApiTls:
-        """The certificate files for its manager's API."""
+        """The certificate files for the API of the cluster's manager."""
         return ApiTls(self.api_ca, self.api_cert, self.api_key)
 
     def node(self, name: str) -> AttachedNode:
-        """Return one of its nodes. Raises KeyError."""
+        """Return the node with this name. Raises KeyError."""
         return {node.name: node for node in self.nodes}[name]
 
     def host(self, name: str) -> AttachedHost:
-        """Return a machine, even that of a node which ``hosts`` does not list. Raises KeyError."""
+        """Return the machine with this name, even for a node that ``hosts`` does not list. Raises KeyError."""
         if listed := next((host for host in self.hosts if host.name == name), None):
             return listed
         node = self.node(name)
@@ -566,7 +569,7 @@ class AttachedSpec:
             dcs=tuple(NodeSpec(name=name) for name in self.dcs_hosts),
             services=tuple(ServiceSpec(name=name, kind="host") for name in others),
             sync="off" if self.sync == "unknown" else self.sync,
-            # Only a label, which must be valid in a lab: connections use the real name.
+            # This name is only a label, so it is made valid for a lab. Connections use the real name.
             database=as_name(self.database).replace("template1", "template-1"),
             user=LOAD_NAME,
         )

@@ -33,7 +33,7 @@ class HasSyncPolicy(Protocol):
     """A manager that maintains synchronous_standby_names."""
 
     async def sync_policy(self) -> SyncPolicy:
-        """Return its settings. Raises OSError when it does not answer."""
+        """Return the manager's synchronous replication settings. Raises OSError if the manager does not answer."""
         ...
 
 

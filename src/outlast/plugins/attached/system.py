@@ -54,7 +54,7 @@ class AttachedSystem(System[AttachedCluster]):
         return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Any host may have the clients' address."""
+        """Return every host for the target ``entry-host``, because any of them may hold the clients' address."""
         return tuple(member.name for member in spec.members()) if target == "entry-host" else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:

@@ -1,4 +1,4 @@
-"""Adapts the failures of a deployment's list to its attached lab."""
+"""Adapts the failures that an assessment lists for a deployment, so that they can run on an attached cluster."""
 
 from __future__ import annotations
 
@@ -13,23 +13,29 @@ from outlast.faults.process.process_signal import MANAGER
 from outlast.systems.assessment import FailureMode
 
 _RECOVERY_S: Final = 180.0
-"""How long a node may take to rejoin. A real machine that its watchdog has reset needs longer than a lab's host."""
+"""The seconds that a node may take to rejoin. A real machine needs longer after a watchdog reset than a lab host."""
 _HOST_PARAMETERS: Final = ("to", "peers")
 
 
 def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
-    """Return a failure without what only a lab does. names: the attached name of each host of the deployment."""
+    """Return a failure in which the steps that only a lab supports are replaced.
+
+    Args:
+        names: Maps each host of the deployment to its name in the attached cluster.
+    """
     drill = replace(failure.drill, recovery_s=max(failure.drill.recovery_s, _RECOVERY_S))
     for host, name in names.items():
         if drill.name == f"{host}-power-off":
             drill = replace(drill, name=f"{name}-power-off", title=drill.title.replace(host, name, 1))
             break
     if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
-        # An attached partition has no peers. The standby replicates from no other node anyway.
+        # An attached partition cannot select peers. Cutting all of them is equivalent here, because the standby
+        # replicates from only one node.
         cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
         drill = replace(drill, timeline=cuts)
     if any(entry.action == "failover" for entry in drill.timeline):
-        # A manager switches over only to its synchronous standby, and a forced failover is never allowed.
+        # Replace forced failovers, which an attached cluster never allows, with two switchovers. A manager switches
+        # over only to its synchronous standby.
         moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
         checks = {**drill.checks, "leader_changes": len(moves)}
         title = "Two planned switchovers to the synchronous standby"
@@ -38,11 +44,11 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
 
 
 def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, primary: str) -> DrillSpec:
-    """Return a drill with the attached names, in which the current primary and the first have changed places.
+    """Return a drill that uses the attached cluster's node names, with the first and the current primary swapped.
 
     Args:
-        names: The attached name of each host of the deployment.
-        first_primary: The attached name of the host that was the primary when the list was made.
+        names: Maps each host of the deployment to its name in the attached cluster.
+        first_primary: The attached name of the host that was the primary when the failures were listed.
     """
     swapped = {first_primary: primary, primary: first_primary}
 
@@ -69,7 +75,7 @@ def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str
 def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float]:
     """Return a key that sorts the gentlest failures first.
 
-    Those that can bring a split brain come late. Reboots come last, because Outlast cannot bring a host back.
+    Failures that can cause a split brain come late. Reboots come last, because Outlast cannot bring a host back.
     """
     drill = failure.drill
     faults = [entry for entry in drill.timeline if entry.fault]

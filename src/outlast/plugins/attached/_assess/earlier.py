@@ -1,4 +1,4 @@
-"""Finds the earlier assessments of a cluster in place, to resume the last one or to compare with it."""
+"""Finds a cluster's earlier in-place assessments, in order to resume the last one or to compare results with it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _FILE: Final = "in-place.json"
 
 @dataclass(frozen=True, slots=True)
 class EarlierAssessment:
-    """A stored assessment. digest: that of the configuration which it tested."""
+    """A stored assessment, with the digest of the configuration that it tested."""
 
     assessment: Assessment
     digest: str
@@ -48,7 +48,7 @@ def earlier_assessments(attached: AttachedSpec) -> list[EarlierAssessment]:
 
 
 def _identity(attached: AttachedSpec) -> list[str]:
-    """A clone has the same system identifier, so the name counts too."""
+    """Return the values that identify a cluster. The name is included because a clone has the same system ID."""
     return [attached.name, attached.system_id]
 
 
@@ -78,7 +78,10 @@ def judged_runs(assessment: Assessment) -> dict[str, RunEnd]:
 
 
 def before_change(earlier: Sequence[EarlierAssessment], digest: str) -> tuple[str, tuple[TestedFailure, ...]]:
-    """Return the last assessment of another configuration, and each failure's latest result with that one."""
+    """Return the directory of the last assessment of a different configuration, and that configuration's results.
+
+    The results are the latest for each failure, across all assessments of that configuration.
+    """
     last = next((stored for stored in earlier if stored.digest != digest), None)
     if last is None:
         return "", ()

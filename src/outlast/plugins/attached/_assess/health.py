@@ -30,7 +30,7 @@ async def healthy_primary(
     """Undo what an earlier run has left, wait until the cluster is healthy, and return its primary.
 
     Args:
-        repmgr: The repmgrd of each node, for the commands of a repair.
+        repmgr: The repmgrd service of each node, which is used to suggest repair commands.
 
     Raises:
         PlaceUnusableError: A fault remains, or the cluster does not become healthy.
@@ -60,7 +60,7 @@ async def healthy_primary(
             f"{cluster.lab.name} is not healthy: {trouble} ({states})",
             hint=await _repair(cluster, view, repmgr or {}),
         ) from error
-    if (cluster.lab.folder / SCHEMA_NOTE).exists():  # only now, because dropping it waits for one primary
+    if (cluster.lab.folder / SCHEMA_NOTE).exists():  # last, as dropping the schema needs a primary
         await _remove_leftovers(cluster)
     assert view.primary is not None
     return view.primary
@@ -75,7 +75,8 @@ async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
         stopped = await stopped_units(cluster.attached)
     except HostError:
         return False
-    # A server that has been started, and does not stream, no longer waits for an operator.
+    # Only an unreachable server is waiting for an administrator to start it. A running one that does not stream is a
+    # real problem.
     waiting = {node.name for node in view.nodes if node.name in down and node.state == "unreachable"}
     return {*stopped, *(node.name for node in view.nodes if not node.healthy)} <= waiting
 
@@ -95,13 +96,13 @@ async def _remove_leftovers(cluster: AttachedCluster) -> None:
 
 def _sync_trouble(cluster: AttachedCluster, view: ClusterView) -> str:
     is_protected = cluster.spec.sync == "off" or any(node.sync in ("sync", "quorum") for node in view.nodes)
-    # Without pg_monitor, no standby shows its state.
+    # Without pg_monitor, every standby's sync state is hidden, so report nothing in that case.
     return "no standby is synchronous" if not is_protected and any(node.sync for node in view.nodes) else ""
 
 
 async def _repair(cluster: AttachedCluster, view: ClusterView, repmgr: Mapping[str, HostService]) -> str:
     attached, stopped = cluster.attached, dict[str, list[str]]()
-    with contextlib.suppress(HostError):  # the doctor names a host that does not answer
+    with contextlib.suppress(HostError):  # outlast doctor reports unreachable hosts
         stopped = await stopped_units(attached)
     steps = list(repair_steps(cluster, view, stopped, repmgr))
     if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):

@@ -44,7 +44,7 @@ _SAFE: Final = (
     *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
     *("process_kill", "process_pause", "service_stop", "switchover"),
 )
-"""A hook for any other fault does not add that to the list."""
+"""The faults and actions that may run in place. Any other fault is excluded, even if the user has a hook for it."""
 _KEY_RULE: Final = "patroni-overwrites-leader-key"
 _BRIEF_CHECK_S: Final = 10.0
 _NO_REJOIN: Final = (
@@ -60,7 +60,7 @@ _NOT_TRIED: Final = "Outlast never changes your cluster's configuration, so it h
 
 @contextlib.asynccontextmanager
 async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIterator[InPlace]:
-    """Read an attached cluster, and keep other commands away from it for a with block. Raises OutlastError."""
+    """Yield the place for an attached cluster, and lock other commands out of the cluster. Raises OutlastError."""
     cluster = _attached_cluster(name)
     place_type: type[InPlace] = resolve_name(cluster._in_place_type)
     stored = earlier.earlier_assessments(cluster.attached)
@@ -109,11 +109,11 @@ async def _usable_primary(
 
 
 class InPlace(AttachedPlace):
-    """Runs the safe part of the list, and stops as soon as the cluster needs a repair.
+    """Tests the safe failures on the user's own cluster, and stops as soon as the cluster needs a repair.
 
     Args:
         done: The runs that a resumed assessment has already made, by the name of their failure.
-        before: The last assessment of another configuration, and its results.
+        before: The directory of the last assessment of a different configuration, and its results.
     """
 
     def __init__(
@@ -129,17 +129,17 @@ class InPlace(AttachedPlace):
         self.deployment = deployment
         self._done = dict(done)
         self._before = before
-        self._health_timeout_s = HEALTH_TIMEOUT_S  # shorter after a run that has itself waited in vain
+        self._health_timeout_s = HEALTH_TIMEOUT_S  # shortened after a run that already waited for recovery
         self._left_down: set[str] = set()
         self._repmgr = repmgr_services(self.subject.spec, self.names)
 
     @classmethod
     async def read(cls, cluster: AttachedCluster, request: PlaceRequest) -> RunningDeployment:
-        """Return what the cluster runs. Raises OutlastError."""
+        """Read the deployment that the cluster runs. Raises OutlastError."""
         return await read_deployment(cluster.attached, request)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Put the failures that have already run first, so that another interruption cannot lose their results."""
+        """Return the failures. Completed ones come first, so that another interruption cannot lose their results."""
         failures = super().failures(spec)
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
@@ -149,7 +149,7 @@ class InPlace(AttachedPlace):
         )
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
-        """Also leave out what is not safe. A proxy's failure proves nothing to clients that bypass it."""
+        """Also exclude unsafe failures, and proxy failures if the clients bypass the proxy."""
         if not _is_safe(failure):
             return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
         steps = failure.drill.timeline
@@ -168,7 +168,7 @@ class InPlace(AttachedPlace):
     def _may_strand_standbys(self, failure: FailureMode) -> bool:
         """Return whether a replaced primary can return as the leader, on a timeline that its standbys cannot follow.
 
-        An archive does not make that safe: the former primary may then hold the key although it cannot start.
+        A WAL archive does not make this safe: the former primary may then hold the leader key although it cannot start.
         """
         faults = {step.fault for step in failure.drill.timeline}
         if failure.tolerated or not self._overwrites_leader_key:
@@ -182,7 +182,7 @@ class InPlace(AttachedPlace):
         return any(item.rule == _KEY_RULE for item in system(spec.system)._review(spec) or ())
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Add what only the hosts' files would have put on the list."""
+        """Also list the review and the service failures as untested if the hosts' files could not be read."""
         if not self.deployment.unread:
             return super().untested(spec)
         what = "The review, and the failures of proxies, virtual addresses and the DCS"
@@ -192,7 +192,7 @@ class InPlace(AttachedPlace):
         ]
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
-        """Leave out what has already run. Raises ConfigError if that is everything."""
+        """Return the plan without the failures that have already run. Raises ConfigError if none is left."""
         failures = tuple(failure for failure in plan.failures if failure.name not in self._done)
         if not failures:
             raise ConfigError(
@@ -203,7 +203,7 @@ class InPlace(AttachedPlace):
         return replace(plan, failures=failures, caveat="" if rejoins else _NO_REJOIN)
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Return the result that a resumed assessment has, or else run the drill."""
+        """Return the stored result if a resumed assessment has already run this drill. Otherwise run the drill."""
         if end := self._done.pop(run.drill.name, None):
             return end
         end = await super().run(run)
@@ -213,11 +213,11 @@ class InPlace(AttachedPlace):
         return end
 
     async def usable_primary(self) -> str:
-        """Also require that no other client writes."""
+        """Wait until the cluster is healthy, check that no other client writes to it, and return the primary."""
         return await _usable_primary(self.cluster(), self.request, self._health_timeout_s, self._repmgr)
 
     async def leave(self) -> None:
-        """Require that the cluster is as healthy as it was found."""
+        """Check that the cluster is healthy at the end. Raises PlaceUnusableError or AwaitsOperatorError if not."""
         cluster = self.cluster()
         try:
             await healthy_primary(cluster, self.request.progress, self._health_timeout_s, self._repmgr)
@@ -227,7 +227,7 @@ class InPlace(AttachedPlace):
             raise
 
     def completed(self, assessment: Assessment) -> Assessment:
-        """Mark each fix as not yet verified, and add the results from before the last change."""
+        """Mark each fix as untested, and add the results of the previous configuration for comparison."""
         findings = tuple(replace(finding, remedy=_untried(finding.remedy)) for finding in assessment.findings)
         compared_with, tested_before = self._before
         return replace(
@@ -242,7 +242,7 @@ class InPlace(AttachedPlace):
 
 
 def _is_safe(failure: FailureMode) -> bool:
-    """Return whether a failure leaves the disks and the archive alone, and hits only a cluster that is healthy."""
+    """Return whether a failure is safe in place: it spares the disks and the archive, and needs a healthy cluster."""
     steps = failure.drill.timeline
     is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())

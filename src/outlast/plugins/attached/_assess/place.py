@@ -42,19 +42,19 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 _NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
-"""Keeps a translation's list from restarting a killed manager, which only the user's own unit may do."""
+"""A marker that stops the listed failures from restarting a killed manager. Only the user's own unit may do that."""
 ONLY_IN_A_LAB: Final = "only a lab can test this"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlaceRequest:
-    """What the command line asks of a place.
+    """The command-line options of an assessment, as they are passed to the place that runs its drills.
 
     Attributes:
         store: The assessment's directory, in which the place may keep the deployment's files.
-        command: The words of the command that repeats the assessment, without ``--only`` and ``--seed``.
+        command: The arguments of the command that repeats the assessment, without ``--only`` and ``--seed``.
         ignore: The rules of the review that are turned off.
-        dry_run: Whether only the list is wanted.
+        dry_run: Whether to list the failures without running them.
         settings: The values of ``--set``.
     """
 
@@ -71,12 +71,14 @@ class PlaceRequest:
 
 
 class AttachedPlace:
-    """Implements ``AssessedPlace``, without fixes. A subclass sets ``title``, and overrides what differs.
+    """An ``AssessedPlace`` that runs drills on an attached lab, and by default tries no fixes.
+
+    A subclass sets ``title``, and overrides the methods that differ.
 
     Attributes:
         lab: The name of the attached lab. It is opened again for each run, so it may be replaced in between.
-        subject: The deployment that runs there.
-        names: The attached name of each of that deployment's hosts, where the two differ.
+        subject: The deployment that runs in the lab.
+        names: Maps the deployment's hosts to their names in the attached lab, where the names differ.
     """
 
     title = ""
@@ -100,7 +102,7 @@ class AttachedPlace:
         return cluster
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the list, the gentlest failure first."""
+        """Return the failures to test, the gentlest first. Those that cannot run here are marked as excluded."""
         for known, failures in self._listed:
             if known == spec:
                 return failures
@@ -122,7 +124,7 @@ class AttachedPlace:
         return ExcludedFailure(failure, reason, shortens_list=True) if reason else None
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return what the list does not cover, without the limits of a lab's hosts."""
+        """Return the failures that are not tested, leaving out the gaps that exist only on a lab's hosts."""
         if spec.system != SYSTEM:
             return system(spec.system).untested_failures(spec)
         catalog = StackFailures(spec)
@@ -134,14 +136,14 @@ class AttachedPlace:
         return system(spec.system)._review(spec)
 
     async def start(self) -> None:
-        """Do what only an assessment that really runs needs. Raises OutlastError."""
+        """Prepare the place before the first drill. A dry run does not call this. Raises OutlastError."""
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
-        """Return the part of a plan that has yet to run, which is all of it."""
+        """Return the part of a plan that has yet to run. By default, that is the whole plan."""
         return plan
 
     def replay(self, failure: str, seed: int) -> str:
-        """Return the assessment of one failure."""
+        """Return the command that repeats the assessment for one failure."""
         return redacted_command([*self.request.command, "--only", failure, "--seed", str(seed)])
 
     async def run(self, run: PlacedRun) -> RunEnd:
@@ -154,7 +156,7 @@ class AttachedPlace:
             return run_end(error.exit_code, printed.encode(), b"", run.folder)
 
     def _aimed(self, run: PlacedRun, primary: str) -> DrillSpec:
-        """Return a run's drill for the primary of the moment. Raises UnavailableError."""
+        """Return a run's drill, retargeted for the current primary. Raises UnavailableError."""
         first = self.names.get(run.spec.primary().name, run.spec.primary().name)
         drill = on_lab(run.drill, self.names, first, primary)
         for listed, entry in zip(run.drill.timeline, drill.timeline, strict=True):
@@ -171,7 +173,7 @@ class AttachedPlace:
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
         cluster.sound_hosts = self._sound_hosts
-        if run.spec.system == SYSTEM:  # the causes depend on the settings
+        if run.spec.system == SYSTEM:  # the rules that explain a failure depend on the settings
             cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
         replay = "" if run.settings else self.replay(drill.name, run.seed)
@@ -188,7 +190,7 @@ class AttachedPlace:
             result = await run_drill(
                 cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request
             )
-        # Observing takes as long as a short drill, so it is repeated only where something was wrong.
+        # Checking the hosts takes as long as a short drill, so later runs reuse a result that has no errors.
         hosts = cluster.node_hosts
         if hosts and not hosts.unchecked and not any(problem.is_error for problem in hosts.problems):
             self._sound_hosts = hosts

@@ -36,21 +36,24 @@ _CHANGES_BY_ITSELF: Final = re.compile(
     r"(?m)^[ \t]*(#|primary_conninfo|primary_slot_name|recovery_target\w*).*|pw[0-9a-f]{30}|\b(md5)?[0-9a-f]{32}\b"
     r"|(?<=Basic )\S+"
 )
-"""Comments, what a failover rewrites, and the random replacements of passwords."""
+"""Matches text that changes although the configuration does not.
+
+That is comments, the settings that a failover rewrites, and the random stand-ins for passwords.
+"""
 _WRITTEN_BY_PATRONI: Final = "overwritten by Patroni"
-"""From the first lines of the files that it derives from its settings and the node's role."""
+"""A phrase in the header of each file that Patroni generates from its settings and the node's role."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunningDeployment:
-    """What an attached cluster runs.
+    """The deployment that an attached cluster is running.
 
     Attributes:
-        names: The attached name of each of its hosts.
-        digest: Changes with the configuration, but not with the roles of the nodes.
+        names: Maps each host of the deployment to its name in the attached cluster.
+        digest: A hash that changes with the configuration, but not with the roles of the nodes.
         unread: Why the hosts' files were not read, or "".
         has_pooler: In Kubernetes, whether the clients' Service leads to a pooler.
-        review: In Kubernetes, that of the operator's resources.
+        review: In Kubernetes, the review of the operator's resources. Otherwise None.
     """
 
     subject: AssessedCluster
@@ -62,9 +65,9 @@ class RunningDeployment:
 
 
 async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> RunningDeployment:
-    """Return the hosts' files as a deployment, or else the settings that the servers report.
+    """Read the deployment from the hosts' files. Fall back to the settings that the servers report.
 
-    The lab's record of what the hosts share is brought up to date.
+    This also updates the lab's record of the services that the hosts share with other clusters.
 
     Raises:
         HostError: A host cannot be reached.
@@ -89,7 +92,7 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
 
 
 def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest) -> ClusterSpec:
-    """The cluster itself runs, so nothing that a lab would do differently applies."""
+    """Return the spec that the collected files describe. It lists no lab differences, as the real cluster runs."""
     document = describe([str(directory)])
     document |= {"name": attached.name, "differences": []}
     document["stack"] = {**document["stack"], "ignore": list(request.ignore)}
@@ -117,7 +120,7 @@ def _entry_warnings(attached: AttachedSpec, spec: ClusterSpec) -> tuple[str, ...
 def _changes_on_hosts(
     spec: ClusterSpec, store: Path, settings: Mapping[str, object]
 ) -> tuple[ConfigChange, ...]:
-    """Return a fix whose files are named by their host and path, and not by the place of the copy."""
+    """Return a fix's changes, with each file named HOST/PATH instead of by the path of its local copy."""
     changes = []
     for change in changes_of(spec, settings):
         if Path(change.file).name == VERSIONS_FILE:  # no host has it; the steps describe the upgrade
@@ -130,7 +133,7 @@ def _changes_on_hosts(
 
 
 def on_hosts(item: ReviewItem, store: Path) -> ReviewItem:
-    """Return a remark of the review without the files that only the copy has."""
+    """Return a review item that refers to the files on the hosts instead of the local copies."""
     file = by_host(item.file, store)
     return replace(
         item,
@@ -141,7 +144,7 @@ def on_hosts(item: ReviewItem, store: Path) -> ReviewItem:
 
 
 def by_host(text: str, store: Path) -> str:
-    """Return a text in which each collected file is named HOST/PATH, wherever the copy is."""
+    """Return the text with the path of each collected file shortened to HOST/PATH."""
     directory = store / _HOSTS
     for name in (str(directory), relative_name(str(directory))):
         text = re.sub(rf"(^|(?<=\s)|(?<=\b[ab]/))/?{re.escape(name.lstrip('/'))}/", "", text)
@@ -173,5 +176,5 @@ async def _translated(attached: AttachedSpec, reason: str) -> RunningDeployment:
 
 
 def digest_of(content: object) -> str:
-    """Return the digest of a configuration that JSON can hold."""
+    """Return the SHA-256 digest of a JSON-serialisable configuration."""
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

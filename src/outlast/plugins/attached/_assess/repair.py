@@ -30,7 +30,7 @@ def repair_steps(
 ) -> Iterator[str]:
     """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts."""
     attached, unhealthy = cluster.attached, [node.name for node in view.nodes if not node.healthy]
-    if attached.platform:  # its operator owns the servers, so no command is run beside it
+    if attached.platform:  # the Kubernetes operator manages the servers, so suggest no commands
         return
     if folders := [
         str(path.parent) for node in unhealthy for path in [*cluster.log_files(node).values()][:1]
@@ -52,7 +52,7 @@ def repair_steps(
 
 
 def _start_primary(attached: AttachedSpec, view: ClusterView, silent: Sequence[str]) -> list[str]:
-    """Return how to start the primary again. That is safe only if every other node has answered as a standby."""
+    """Return the steps that restart the primary, or none unless every other node has responded as a standby."""
     if attached.manager_program or view.primaries or len(silent) != 1:
         return []
     units = attached.host(silent[0]).units

@@ -1,6 +1,6 @@
-"""An attached cluster in a scratch Compose project. The project is Outlast's own, so no guard applies."""
+"""An attached cluster in a scratch Compose project. Outlast owns the project, so no safety guard applies."""
 
 from typing import Final
 
 RECORD: Final = "containers.json"
-"""The file in such a cluster's lab that lists its containers."""
+"""The name of the file in the lab's directory that lists the cluster's containers."""

@@ -55,7 +55,7 @@ class ScratchCluster(AttachedCluster):
         return kind
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill: a copy needs no limits."""
+        """Return the drill unchanged, because a scratch copy needs no safety limits."""
         return drill
 
     @contextlib.asynccontextmanager
@@ -64,12 +64,13 @@ class ScratchCluster(AttachedCluster):
         shutil.rmtree(self.lab.folder / "logs", ignore_errors=True)
         async with session(self, faults=False):
             yield
-            # A copy without a standby is replaced anyway, and dropping the schema might wait long for one.
+            # Skip dropping the schema if no standby is healthy: the drop might wait for a synchronous standby, and such
+            # a copy is replaced anyway.
             if not any(node.healthy and node.role is Role.STANDBY for node in (await self.view()).nodes):
                 (self.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Keep the mode of the configuration. The servers show none while no standby is synchronous."""
+        """Do nothing, to keep the configured synchronous mode. The servers hide it while no standby is synchronous."""
 
     async def view(self) -> ClusterView:
         """Return the servers' state. The cluster is not ready while one of its other containers is down."""
@@ -84,7 +85,7 @@ class ScratchCluster(AttachedCluster):
         return view
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
-        """Return the server's processes. Those of a paused container wait for nothing."""
+        """Return PostgreSQL's child processes, or none if the container is paused or stopped."""
         if await self.containers.state(node) != "running":
             return ()
         return [
@@ -94,7 +95,7 @@ class ScratchCluster(AttachedCluster):
         ]
 
     async def entry_host(self) -> str | None:
-        """Return the host that has the address to which clients connect first."""
+        """Return the host that holds the first address in the clients' connection string, or None."""
         address = str(conninfo_to_dict(self.attached.clients)["host"]).partition(",")[0]
         for host, container in self.containers.containers.items():
             routes = await self.containers.control.read(container.name, "/proc/1/net/fib_trie")
@@ -106,11 +107,11 @@ class ScratchCluster(AttachedCluster):
         return await self.containers.awaits_operator(node, self)
 
     async def switchover(self, target: str | None) -> str:
-        """Run ``patronictl switchover`` on the primary, and return the new one."""
+        """Run ``patronictl switchover`` on the primary, and return the new primary."""
         return await self._move("switchover", target)
 
     async def failover(self, target: str | None) -> str:
-        """Run ``patronictl failover`` on the primary, and return the new one."""
+        """Run ``patronictl failover`` on the primary, and return the new primary."""
         return await self._move("failover", target)
 
     async def _move(self, verb: str, target: str | None) -> str:
@@ -125,14 +126,16 @@ class ScratchCluster(AttachedCluster):
             new = await self.primary()
             return f"patronictl on {old}: {output}" if new in (None, old) else ""
 
-        if status:  # Patroni was not asked, so this says nothing about the cluster
+        if status:  # the request never reached Patroni, so the cluster is not at fault
             raise HostError(f"patronictl {verb} failed on {old}: {output}")
         with accepted():  # a refusal by Patroni counts against the cluster
             await wait_for(unmoved, 0 if "failed, details" in output else _MOVE_S, "a new primary")
         return str(new)
 
     async def patronictl(self, node: str, *arguments: str) -> tuple[int, str]:
-        """Run it as a node's Patroni runs. Return its exit status, and the end of its output without tables.
+        """Run patronictl in the same environment as the node's Patroni.
+
+        Return its exit status and the end of its output, without tables.
 
         Raises:
             HostError: Patroni is not running there, or the image has no patronictl.

@@ -1,4 +1,4 @@
-"""The faults on containers. All are injected from outside, and proved by their effect."""
+"""The faults for containers. Each is injected from outside the container, and verified by its effect."""
 
 from __future__ import annotations
 
@@ -24,15 +24,18 @@ from outlast.timeout_scaling import scaled
 
 _KNOCK_S: Final = 0.5
 _ANY_PORT: Final = 9
-"""Nothing listens there, so a machine that can be reached refuses the connection."""
+"""The port for reachability probes. Nothing listens on it, so a reachable machine refuses the connection."""
 _VRRP_GROUP: Final = "224.0.0.18"
 _EXIT_S: Final = 5.0
 _STOP_S: Final = {"dcs_kill": 0, "service_stop": 2}
-"""A pooler may wait for its clients to leave, which the workload's never do."""
+"""The seconds before a stopping container is killed, by fault.
+
+The time is short because a pooler may wait for its clients to disconnect, and the workload's clients never do.
+"""
 
 
 class _ContainerFault(Fault):
-    """Stands in for a lab's fault of the same name. A subclass acts on one host at a time."""
+    """The container version of the lab fault with the same name. A subclass implements the steps for one host."""
 
     probe_s = 1.0
 
@@ -79,9 +82,10 @@ class _ContainerFault(Fault):
 
 
 class _SilentContainer(_ContainerFault):
-    """Drops all of a container's packets and pauses it. After a power-off, healing kills it and starts it again.
+    """Simulates a dead or frozen machine by dropping all of a container's packets and pausing the container.
 
-    A paused container keeps its name and its address, as a dead machine does, and no restart policy revives it.
+    A paused container keeps its name and its address, as a dead machine does, and no restart policy revives it. Healing
+    a power-off kills the container and starts it again.
     """
 
     async def inject(self, host: str, injection: Injection) -> None:
@@ -108,7 +112,7 @@ class _SilentContainer(_ContainerFault):
 
 
 class _StoppedContainer(_ContainerFault):
-    """Stops a container with its own stop signal, or kills one of the DCS. It then stays down."""
+    """Stops a container with its stop signal, or kills a DCS container. It stays down until the fault is healed."""
 
     async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
         """Return when the container started, or "" if it is not running."""
@@ -125,20 +129,20 @@ class _StoppedContainer(_ContainerFault):
         return Effect(state == "exited", f"the container of {host} is {state}")
 
     async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
-        """Start the container, also if it is still on its way down."""
+        """Start the container again, even if it is still shutting down."""
         if await self.observe(host, {}) in ("", of_target(injection, "before", host)):
             await self.machines.boot(host, stop_s=_STOP_S.get(self.name))
 
 
 class _SignalledProgram(_ContainerFault):
-    """Kills or suspends a program. If that ends its container, only the restart policy brings it back."""
+    """Kills or suspends a program. If its container exits as a result, only the restart policy or a heal starts it."""
 
     def _program(self, host: str, params: Mapping[str, JSON]) -> str:
         programs, stated = self.machines.containers[host].programs, str(params["process"])
         return {MANAGER: programs[0], SERVER: programs[-1]}.get(stated, stated)
 
     async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
-        """Return when each of the program's processes started. Pids repeat in a restarted container."""
+        """Return the start time of each of the program's processes. PIDs would repeat in a restarted container."""
         return [
             process.started for process in await self.machines.processes(host, self._program(host, params))
         ]
@@ -187,7 +191,7 @@ class _SignalledProgram(_ContainerFault):
 
 
 class _CrashingProgram(_SignalledProgram):
-    """Keeps killing a program, for as long as this process lives."""
+    """Kills a program repeatedly, until the fault is healed or Outlast exits."""
 
     async def inject(self, host: str, injection: Injection) -> None:
         async def keep_killing() -> None:
@@ -213,7 +217,7 @@ class _CutContainer(_ContainerFault):
     """Drops the packets between a container and its peers, on all of their networks. Clients still reach it."""
 
     def _far_end(self, host: str, params: Mapping[str, JSON]) -> tuple[list[str], list[int]]:
-        """Return the peers, and the ports to cut, or none for all traffic."""
+        """Return the peers to cut off and the ports to block. An empty list of ports means all traffic."""
         containers, facts = self.machines.containers, self.machines.facts
         servers = {name: container.port for name, container in containers.items() if container.port}
         kinds = {
@@ -243,7 +247,7 @@ class _CutContainer(_ContainerFault):
         return cast("JSON", reached)
 
     def _tables(self, host: str, injection: Injection) -> dict[str, str]:
-        """Return the name of a table for each address at which the host receives packets."""
+        """Return an nftables table name for each address at which the host receives packets."""
         addresses = (*self.machines.containers[host].addresses.values(), _VRRP_GROUP)
         return {address: f"{injection.details['table']}-{at}" for at, address in enumerate(addresses)}
 

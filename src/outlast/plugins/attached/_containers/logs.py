@@ -33,8 +33,8 @@ async def last_line(machines: ContainerMachines, host: str, passwords: Iterable[
 async def _output(machines: ContainerMachines, host: str, lines_max: int, passwords: Iterable[str]) -> str:
     """Return the end of a container's output.
 
-    Docker's time replaces each line's own, which may be missing or in another time zone. An entrypoint may
-    print secrets, so those in the container's variables are hidden as well as the given ones.
+    Docker's timestamp replaces the one in each line, which may be missing or in another time zone. An entrypoint may
+    print secrets, so the secrets in the container's environment are redacted along with ``passwords``.
     """
     name = machines.containers[host].name
     output = await machines.control.docker(name, "logs", timestamps=True, tail=lines_max)

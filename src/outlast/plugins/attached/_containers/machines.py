@@ -1,4 +1,4 @@
-"""The containers of a scratch project as a cluster's machines, and the record of them in its lab."""
+"""Controls the containers of a scratch project as a cluster's machines, using the record stored in its lab."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ class ClusterContainer:
     """A container that runs a part of the cluster.
 
     Attributes:
-        name: Docker's name for it.
-        addresses: By network.
-        assigned: Those of the addresses that Docker chose.
-        programs: The first is the manager, if it has one.
-        port: PostgreSQL's, or 0.
-        member: The manager's name for it.
+        name: The container's name in Docker.
+        addresses: The container's IP addresses, by network.
+        assigned: The subset of ``addresses`` that Docker chose.
+        programs: The cluster's programs that run in the container. The cluster manager, if any, comes first.
+        port: PostgreSQL's port, or 0 if the container does not run PostgreSQL.
+        member: The node's member name in the cluster manager.
     """
 
     name: str
@@ -42,7 +42,7 @@ class ClusterContainer:
 
 
 class ContainerMachines:
-    """The containers that a lab records, by the names of their hosts.
+    """Controls the containers that are recorded in a lab, each addressed by its host name.
 
     Attributes:
         facts: The rest of the record: ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``failback_s`` and ``settings``.
@@ -55,12 +55,12 @@ class ContainerMachines:
         }
         self.control = ProjectControl(self.facts["project"], Path(self.facts["agent"]))
         self.killers: dict[str, asyncio.Task[None]] = {}
-        """The crash loops that are in force, by host."""
+        """The task of each active crash loop, by host."""
         self.killed: set[str] = set()
         """The hosts on which this process has killed a program."""
 
     async def state(self, host: str) -> str:
-        """Return Docker's word for a container's state, such as ``running``, ``paused`` or ``exited``."""
+        """Return a container's Docker status, such as ``running``, ``paused`` or ``exited``."""
         return str((await self.control.inspect(self.containers[host].name))["State"]["Status"])
 
     async def processes(self, host: str, program: str) -> list[ContainerProcess]:
@@ -79,7 +79,7 @@ class ContainerMachines:
         await self.call(host, "send_signal", pids=pids, number=number)
 
     async def needs_restart(self, host: str, program: str, cluster: Cluster) -> bool:
-        """Return whether a killed program stays down, and an operator would restart its container."""
+        """Return whether a killed program is still down, so that an administrator would restart its container."""
         state = await self.state(host)
         if state in ("restarting", "paused") or await self.processes(host, program):
             return False
@@ -90,16 +90,17 @@ class ContainerMachines:
         return not await self.awaits_operator(host, cluster)
 
     async def awaits_operator(self, node: str, cluster: Cluster) -> bool:
-        """Return whether a server stays down after a failover. Starting it could give the cluster two primaries."""
+        """Return whether a killed server must stay down after a failover, as starting it could create two primaries."""
         if "patroni" in self.containers[node].programs or node not in self.killed:
             return False
         return not await self.processes(node, "postgres") and (await cluster.view()).primary is not None
 
     async def stop(self, host: str, stop_s: int | None = None) -> None:
-        """Stop a container, which its restart policy then leaves alone.
+        """Stop a container. Docker's restart policy does not restart a container that was stopped this way.
 
         Args:
-            stop_s: After how long it is killed. The default is its ``stop_grace_period``, up to ``_STOP_MAX_S``.
+            stop_s: The seconds before the container is killed. The default is its ``stop_grace_period``, up to
+                ``_STOP_MAX_S``.
         """
         name = self.containers[host].name
         details = await self.control.inspect(name)
@@ -111,7 +112,7 @@ class ContainerMachines:
         await self.control.docker(name, "wait", timeout=scaled(TIMEOUT_S))
 
     async def boot(self, host: str, *, stop_s: int | None = None) -> None:
-        """Start a container at its former addresses. One that is running is stopped first, as by ``stop``."""
+        """Start a container at its former addresses. A running container is first stopped with ``stop``."""
         async with self.control.addressing:
             await self.stop(host, stop_s)
             await self.control.boot(self.containers[host].name, self.containers[host].assigned)

@@ -12,7 +12,7 @@ PROGRAMS: Final = (
     *("patroni", "repmgrd", "pg_autoctl", "pgpool", "etcd", "consul", "zookeeper"),
     *("haproxy", "pgbouncer", "keepalived", "vip-manager", "postgres"),
 )
-"""A manager comes before its server, because the first program gives its name to a container's log."""
+"""The programs to recognise. Managers precede PostgreSQL, because a container's log is named after the first match."""
 
 
 def program_of(process: ContainerProcess) -> str:
@@ -26,13 +26,13 @@ def program_of(process: ContainerProcess) -> str:
 
 
 def main_processes(processes: Sequence[ContainerProcess]) -> dict[str, ContainerProcess]:
-    """Return the oldest process of each program. The processes must be sorted by their age."""
+    """Return the oldest process of each program. ``processes`` must be sorted oldest first."""
     oldest = {program_of(process): process for process in reversed(processes)}
     return {program: oldest[program] for program in PROGRAMS if program in oldest}
 
 
 def patronictl_command(patroni: ContainerProcess) -> list[str]:
-    """Return the patronictl of a running Patroni, with the same interpreter, package and configuration.
+    """Return a patronictl command that uses the same interpreter, package and configuration as a running Patroni.
 
     An entrypoint may start Patroni from a virtual environment or a source tree, neither of which is on PATH.
     """
@@ -41,7 +41,7 @@ def patronictl_command(patroni: ContainerProcess) -> list[str]:
     options = [word for config in argv[at + 1 :][-1:] for word in ("-c", config)]
     if at == 0:
         return [str(PurePosixPath(argv[0]).with_name("patronictl")), *options]
-    # Patroni's script is in a directory from which its package can be imported, if that is not installed.
+    # Put the directory of Patroni's script on sys.path, in case the package is in a source tree and not installed.
     folder = str(PurePosixPath(argv[at]).parent)
     code = "import sys; sys.path[0] = sys.argv.pop(1); from patroni.ctl import ctl; ctl()"
     return [argv[0], "-c", code, folder, *options]

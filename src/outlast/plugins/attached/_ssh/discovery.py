@@ -1,4 +1,4 @@
-"""Describes the cluster on the hosts of an ``ssh://`` URL, and observes again what these hosts share."""
+"""Discovers the cluster on the hosts of an ``ssh://`` URL, and refreshes the record of their shared services."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ _CONSUL_SERVER_PORT: Final = 8300
 
 
 def hosts_in(sources: Sequence[str]) -> list[str]:
-    """Return the ``via`` of each host in some URLs. The first user applies to the other hosts. Raises ConfigError."""
+    """Return the ``via`` value of each host in ``ssh://`` URLs. Raises ConfigError.
+
+    The user name of a URL's first host is the default for its other hosts.
+    """
     vias = []
     for source in sources:
         if not source.startswith(SSH):
@@ -77,7 +80,7 @@ async def discover_hosts(accesses: Sequence[MachineAccess], name: str | None, tl
     has_manager = facts.manager_of(site.stack) != "streaming"
     placeholder = AttachedSpec(name="cluster", nodes=(AttachedNode(name="node", host="localhost"),))
     found = amended(
-        placeholder,  # so that an invalid value is a ConfigError
+        placeholder,  # amending a valid spec turns an invalid value into a ConfigError
         name=name or as_name(scope or nodes[0].name).lower(),
         manager="patroni" if site.patroni else NO_MANAGER,
         nodes=nodes,
@@ -97,7 +100,7 @@ async def discover_hosts(accesses: Sequence[MachineAccess], name: str | None, tl
 
 
 async def refresh_shared(spec: AttachedSpec, collected: Sequence[CollectedHost], directory: Path) -> None:
-    """Store in a cluster's lab what its hosts share now, after they were collected into a directory.
+    """Update a lab's record of the services that its hosts share with other clusters, from freshly collected files.
 
     Raises:
         ClusterError: The hosts no longer run one cluster.
@@ -133,7 +136,7 @@ async def _node(host: SiteHost) -> AttachedNode:
     """Return a node at an address that this machine reaches. Raises ClusterError."""
     name, via, address = as_name(host.name), str(host.live.access.via), host.files.address
     known_as = await _ssh_host_name(host.live.access)
-    # The peers may use a private network, while SSH leads to another address of the same host.
+    # Also try the address that SSH uses, because the peers' address may be on a private network.
     others = [other for other in await _resolve(known_as) if other in host.live.facts.own_addresses]
     candidates = list(dict.fromkeys([address, *others]))
     is_open = await asyncio.gather(*(_is_open(candidate, host.port) for candidate in candidates))
@@ -153,14 +156,14 @@ async def _node(host: SiteHost) -> AttachedNode:
 
 
 async def _ssh_host_name(access: MachineAccess) -> str:
-    """Return the name or the address that an alias has in the user's SSH configuration."""
+    """Return the host name or address that the user's SSH configuration resolves an alias to."""
     program, *arguments = access.command(["true"])
     settings = (await output_of([program, "-G", *arguments], CONNECT_TIMEOUT_S)).decode(errors="replace")
     return "".join(re.findall(r"(?m)^hostname (\S+)", settings)[:1])
 
 
 async def _entry(site: ObservedSite) -> str:
-    """Return the hosts and ports at which clients enter, as this machine must write them."""
+    """Return the connection string of the clients' entry point, with addresses that are valid on this machine."""
     entry = conninfo_to_dict(entry_of(site.stack))
     names = str(entry["host"]).split(",")
     places = [await _name_or_address([name], site.stack.address_of(name)) for name in names]
@@ -177,7 +180,7 @@ def _dcs(site: ObservedSite) -> list[str]:
     else:
         endpoints = site.patroni.dcs_endpoints
         places = [(endpoint.host, endpoint.port or 0) for endpoint in endpoints]
-        # Patroni learns the other members from those that it lists.
+        # Add the unlisted members too, because Patroni discovers them through the listed ones.
         places += [(name, port) for _, port in places[:1] for name in facts.dcs_members(site.stack)]
     members = []
     for name, port in places:
@@ -189,7 +192,10 @@ def _dcs(site: ObservedSite) -> list[str]:
 
 
 async def _name_or_address(names: Sequence[str], address: str) -> str:
-    """Prefer a name that leads to the address here, because password files and certificates use names."""
+    """Return the first name that resolves to only ``address`` on this machine, or else the address itself.
+
+    A name is preferred, because password files and certificates use names.
+    """
     for name in names:
         if await _resolve(name) == [address]:
             return name

@@ -36,7 +36,14 @@ _HOW: Final = "put the password in ~/.pgpass or PGPASSWORD, and name another rol
 
 
 class _Login(NamedTuple):
-    """A login that was tried. database: its name on the server. error: "" if it worked."""
+    """The result of one login attempt.
+
+    Attributes:
+        database: The database's name on the server, which may differ from a pooler's alias.
+        may_create: Whether the user has the CREATE privilege on the database.
+        is_borrowed: Whether the password came from Patroni's configuration.
+        error: Why the login failed, or "" if it worked.
+    """
 
     user: str
     database: str
@@ -46,7 +53,7 @@ class _Login(NamedTuple):
 
 
 def stated_login() -> dict[str, str]:
-    """Return the ``user`` and the ``dbname`` that libpq's variables or its service file state."""
+    """Return the ``user`` and ``dbname`` that are set in libpq's environment variables or service file."""
     stated = {key: value for key, value in defaults().items() if key in ("user", "dbname")}
     if "PGUSER" not in os.environ and stated.get("user") == getpass.getuser():
         del stated["user"]
@@ -94,7 +101,7 @@ async def with_logins(found: AttachedSpec, site: ObservedSite) -> AttachedSpec:
 
 
 def _guesses(site: ObservedSite, superuser: str) -> list[tuple[str, str]]:
-    """Return roles with their databases: those of the application's sessions, the databases' owners, the superuser."""
+    """Return the (role, database) pairs to try: the application's sessions, database owners, then the superuser."""
     primary, stated = site.primary, stated_login()
     pairs: list[tuple[str, str]] = []
     if primary:
@@ -120,7 +127,7 @@ def _guesses(site: ObservedSite, superuser: str) -> list[tuple[str, str]]:
 
 
 def _pooled_databases(site: ObservedSite) -> dict[str, str]:
-    """Return the server's name for each database that PgBouncer lists, except those that are named for reads."""
+    """Map each database alias in PgBouncer to its name on the server. Aliases named as read-only are left out."""
     poolers = map(pgbouncer_of, running(site.stack, "pgbouncer"))
     listed = (database for pooler in poolers for database in pooler.databases.values())
     return {database.name: database.dbname for database in listed if not database.is_named_for_reads}
@@ -136,9 +143,9 @@ def _pooler_name(site: ObservedSite, database: str) -> str:
 
 
 async def _log_in(found: AttachedSpec, dsn: str, user: str, database: str, superuser: str) -> _Login:
-    """Try libpq's own password, and then, for the superuser, the one in Patroni's configuration."""
+    """Try to log in with the password that libpq finds. For the superuser, fall back to the password in Patroni."""
     dsn, error = make_conninfo(dsn, **found.connection), ""
-    # libpq reads no password file if PGPASSWORD or a service file has a password.
+    # Borrowing uses a password file, which libpq ignores if PGPASSWORD or a service file supplies a password.
     secrets = found.secrets if user == superuser and "password" not in defaults() else None
     for is_borrowed in (False, True) if secrets else (False,):
         if is_borrowed and secrets:

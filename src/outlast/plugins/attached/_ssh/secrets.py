@@ -20,7 +20,7 @@ from outlast.plugins.attached.api_tls import ApiTls
 from outlast.timeout_scaling import scaled
 
 _STRAGGLERS_S: Final = 3.0
-"""How long to wait for the other hosts once one has answered. A host may be down."""
+"""The seconds to wait for the other hosts after the first has answered. It is short because a host may be down."""
 _ASK_AGAIN_S: Final = 30.0
 _FIRST_CERTIFICATE: Final = "record fact pem; sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{p;/END/q}' \"$1\""
 
@@ -33,10 +33,10 @@ class _NodeSecrets:
 
 
 class HostSecrets:
-    """The ``ApiSecrets`` of a cluster on SSH hosts, and its superuser's password.
+    """Provides the ``ApiSecrets`` and the superuser's password of a cluster on SSH hosts.
 
     Args:
-        nodes: The access to each node's host, with the unit of its Patroni.
+        nodes: For each node, the SSH access to its host and the name of its Patroni unit.
         tls: The user's own certificate files.
     """
 
@@ -51,13 +51,16 @@ class HostSecrets:
         return f"/proc/{os.getpid()}/fd/{self._descriptor}"
 
     async def fill_passfile(self) -> None:
-        """Write the user's own lines, which win, and then the superuser's. Raises UnavailableError."""
+        """Write the user's own password file entries, followed by the superuser's password as a fallback.
+
+        Raises UnavailableError.
+        """
         if os.fstat(self._descriptor).st_size:
             return
         user, password = (re.sub(r"[:\\]", r"\\\g<0>", word) for word in (await self._read())[0].superuser)
         own, path = b"", Path(os.environ.get("PGPASSFILE") or Path.home() / ".pgpass")
         with contextlib.suppress(OSError):
-            if path.is_file() and not path.stat().st_mode & 0o077:  # libpq ignores any other file
+            if path.is_file() and not path.stat().st_mode & 0o077:  # libpq ignores non-private files
                 own = path.read_bytes()
         os.pwrite(self._descriptor, own + f"\n*:*:*:{user}:{password}\n".encode(errors="surrogateescape"), 0)
 
@@ -67,11 +70,14 @@ class HostSecrets:
         return login if all(login) else None
 
     async def context(self) -> ssl.SSLContext | None:
-        """Return a context that trusts only the nodes' own certificates, or None if the user has named a CA."""
+        """Return a TLS context that trusts only the nodes' certificates.
+
+        Return None if the user has named a CA, or if no node has a certificate.
+        """
         if self._tls.ca or "PATRONI_CTL_CACERT" in os.environ:
             return None
         try:
-            # A node that was down or slow must not stay untrusted for the rest of an assessment.
+            # Retry the missing nodes periodically, so that a node that was down or slow does not stay untrusted.
             is_old = seconds_between(self._read_ns, now_ns()) > _ASK_AGAIN_S
             certificates = "".join(node.certificate for node in await self._read(ask_again=is_old))
         except UnavailableError as error:
@@ -98,7 +104,11 @@ class HostSecrets:
         return descriptor
 
     async def _read(self, *, ask_again: bool = False) -> list[_NodeSecrets]:
-        """Return the secrets of at least one node. ask_again: also try the nodes that have not answered yet."""
+        """Return the secrets of at least one node. They are cached.
+
+        Args:
+            ask_again: Whether to also retry the nodes that have not answered yet.
+        """
         if self._found and not ask_again:
             return list(self._found.values())
         errors = []
@@ -152,5 +162,5 @@ async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:
 
 @cache
 def host_secrets(nodes: tuple[tuple[MachineAccess, str], ...], tls: ApiTls) -> HostSecrets:
-    """Return this process's secrets of a cluster, so that its hosts are read only once."""
+    """Return the cached ``HostSecrets`` of a cluster, so that this process reads its hosts only once."""
     return HostSecrets(nodes, tls)

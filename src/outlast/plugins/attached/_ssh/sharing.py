@@ -1,4 +1,4 @@
-"""Finds the services of the named hosts that also serve another cluster. What cannot be told counts as shared."""
+"""Finds the services on the cluster's hosts that also serve another cluster. If in doubt, a service is shared."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ record page services; get "$1/v1/catalog/services" "" ""
 
 
 async def shared_services(site: ObservedSite, host: SiteHost) -> dict[str, str]:
-    """Return the reason for each of a host's programs that serves, or may serve, something else."""
+    """Return the programs on a host that serve, or may serve, something else, each with the reason."""
     reasons = dict(_other_servers(host))
     for program, name, port in _targets(host):
         if not _is_inside(site, host, name, port):
@@ -69,7 +69,7 @@ def _other_servers(host: SiteHost) -> Iterator[tuple[str, str]]:
 
 
 def _targets(host: SiteHost) -> Iterator[tuple[str, str, int | None]]:
-    """Yield each proxy's program with the host and the port of everything that it sends clients to."""
+    """Yield (program, host, port) for every backend to which a proxy on this host sends clients."""
     for running in host.live.services:
         sections = running.haproxy if running.fact.program == "haproxy" else []
         for section in sections:
@@ -96,7 +96,7 @@ def _is_inside(site: ObservedSite, source: SiteHost, name: str, port: int | None
 
 
 def _leads_inside(site: ObservedSite, host: SiteHost, port: int | None, depth: int) -> bool:
-    """Return whether a port is a node's, or that of a service which serves only this cluster."""
+    """Return whether a port belongs to one of the nodes, or to a service that serves only this cluster."""
     if host.port and port in (None, host.port):
         return True
     programs = {
@@ -124,7 +124,7 @@ def _other_routes(site: ObservedSite, host: SiteHost, reasons: dict[str, str]) -
     used |= {listener.address for process in host.live.facts.processes for listener in process.listeners}
     held = [address for address, holders in site.virtual_addresses.items() if host.files.name in holders]
     for service in services_of(host.files):
-        if service.program == "keepalived":  # with its IPv6 addresses
+        if service.program == "keepalived":  # the configuration also lists IPv6 addresses
             held += [
                 address for instance in keepalived_of(service).instances for address in instance.addresses
             ]
@@ -155,7 +155,10 @@ async def _other_keys(site: ObservedSite, store: LiveService) -> str:
 
 
 async def _etcd_keys(etcd: LiveService, prefix: str) -> list[str] | None:
-    """Return the keys of the API v2, and the first of v3 on each side of a prefix. Source: etcd's rpc.proto."""
+    """Return all v2 keys, and the first v3 key below and above the prefix's range, or None if etcd fails.
+
+    Source: etcd's rpc.proto.
+    """
 
     def request(first: str, end: str) -> str:
         first, end = (base64.b64encode(key.encode()).decode() for key in (first, end))
@@ -167,7 +170,7 @@ async def _etcd_keys(etcd: LiveService, prefix: str) -> list[str] | None:
     before, after, old = (
         parsed(records["page"].get(page)) if records else None for page in ("before", "after", "v2")
     )
-    # A timeout or a login must not look like an empty store. Without the API v2, etcd answers with 404.
+    # A timeout or a refused login must not look like an empty store. If the v2 API is disabled, etcd returns 404.
     lacks_v2 = records and "not found" in records["page"].get("v2", "")[:100].lower()
     if not dig(before, "header") or not dig(after, "header") or not (dig(old, "node") or lacks_v2):
         return None
@@ -184,7 +187,10 @@ def _leaves(node: Any) -> Iterator[str]:
 
 
 async def _consul_keys(consul: LiveService, url: str, prefix: str, scope: str) -> list[str] | None:
-    """Return the keys and the other services. Its ACLs hide keys silently, so the cluster's own must be visible."""
+    """Return Consul's keys and its unrelated services, or None if the listing cannot be trusted.
+
+    ACLs hide keys silently, so the listing counts only if it includes this cluster's own keys.
+    """
     records = await consul.ask("Consul's keys", HTTP_GET + _CONSUL, [url])
     keys, services = (parsed(records["page"].get(page)) if records else None for page in ("keys", "services"))
     if not isinstance(keys, list) or not isinstance(services, dict):

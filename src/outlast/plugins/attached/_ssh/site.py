@@ -1,4 +1,4 @@
-"""Reads the named hosts as ``outlast collect`` does, and tells which of their services form the cluster."""
+"""Reads the hosts of an ``ssh://`` URL as ``outlast collect`` does, and identifies the cluster's services on them."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from outlast.plugins.postgres.servers.remote_probe import is_local
 
 @dataclass(eq=False)
 class SiteHost:
-    """A named host.
+    """One of the hosts that the user named in an ``ssh://`` URL.
 
     Attributes:
-        files: Its configuration, with the passwords replaced.
+        files: The host's configuration files, with the passwords replaced.
         patroni: The Patroni of this cluster, if the host has one.
         port: The port of this cluster's server, or 0 if the host is not a node.
     """
@@ -44,7 +44,7 @@ class SiteHost:
 
     @property
     def name(self) -> str:
-        """Its manager's name for it, or else its own."""
+        """The host's member name in the cluster manager, or else its host name."""
         if self.patroni:
             return local_config(self.patroni).name.text or self.files.name
         is_member = self.port or self.is_witness
@@ -52,14 +52,14 @@ class SiteHost:
 
     @property
     def is_witness(self) -> bool:
-        """Whether its server is repmgr's witness."""
+        """Whether the host's PostgreSQL server is a repmgr witness."""
         manager = self.live.facts.manager
         return manager is not None and manager.is_witness
 
 
 @dataclass(eq=False)
 class ObservedSite:
-    """The named hosts, in the user's order."""
+    """The hosts that the user named in an ``ssh://`` URL, in that order, with the deployment that they run."""
 
     hosts: list[SiteHost]
     stack: Stack
@@ -82,7 +82,7 @@ class ObservedSite:
 
     @cached_property
     def virtual_addresses(self) -> dict[str, list[str]]:
-        """Each address that moves, with the names of the hosts that may hold it."""
+        """The virtual IP addresses, each with the names of the hosts that may hold it."""
         return virtual_addresses(self.stack)
 
     def hosts_at(self, name: str, seen_from: SiteHost) -> list[SiteHost]:
@@ -104,7 +104,7 @@ class ObservedSite:
         return sorted(members - {host.name for host in self.hosts})
 
     def unnamed(self) -> Iterator[str]:
-        """Describe the hosts that the cluster uses, and that were not named."""
+        """Yield a description of each host that the cluster uses but the user did not name."""
         node = self.nodes[0]
         members = self.unnamed_members()
         yield from (f"the member {name}" for name in members)
@@ -133,7 +133,10 @@ async def read_site(accesses: Sequence[MachineAccess]) -> ObservedSite:
 
 
 def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> ObservedSite:
-    """Return collected hosts in the order of ``vias``. Raises ClusterError unless most of them run one cluster."""
+    """Build a site from collected hosts, in the order of ``vias``.
+
+    Raises ClusterError unless exactly one cluster has the most nodes among them.
+    """
     stack = with_units(read_directory(str(directory)))
     files = {host.name: host for host in stack.hosts}
     by_via = {str(host.live.access.via): SiteHost(host.live, files[host.name]) for host in collected}
@@ -144,7 +147,7 @@ def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[
 
 
 def _find_patroni_nodes(hosts: Sequence[SiteHost]) -> bool:
-    """Mark the hosts that have a Patroni of the commonest scope. Return False if none has Patroni."""
+    """Mark the hosts whose Patroni has the most common scope as nodes. Return False if no host runs Patroni."""
     found = [
         (host, service, local_config(service).leader_key.removesuffix("/leader"))
         for host in hosts
@@ -166,11 +169,14 @@ def _find_patroni_nodes(hosts: Sequence[SiteHost]) -> bool:
 
 
 def _require_one_cluster(nodes: Sequence[SiteHost]) -> None:
-    """A playbook often gives staging and production the same scope, each in its own DCS. Raises ClusterError."""
+    """Raise ClusterError if nodes with the same Patroni scope belong to different clusters.
+
+    A playbook often gives staging and production the same scope, each in its own DCS.
+    """
     for first, second in combinations(nodes, 2):
         managers = [node.live.facts.manager for node in (first, second)]
         members = [set(manager.members) for manager in managers if manager and manager.members]
-        # A host with a second server may have reported that one.
+        # Compare only servers on the node's port, because a host with two servers may have reported the other one.
         servers = [node.live.facts.server for node in (first, second)]
         identifiers = {
             server.system_identifier
@@ -186,7 +192,7 @@ def _require_one_cluster(nodes: Sequence[SiteHost]) -> None:
 
 
 def _find_plain_nodes(hosts: Sequence[SiteHost]) -> None:
-    """Mark the hosts whose server has the commonest system identifier."""
+    """Mark the hosts whose server has the most common system identifier as nodes."""
     servers = {host: host.live.facts.server for host in hosts if not host.is_witness}
     identifiers = [server.system_identifier for server in servers.values() if server]
     if not identifiers:

@@ -1,1 +1,1 @@
-"""Faults for attached clusters. Each must be allowed by name, and heals even if Outlast exits."""
+"""Faults for attached clusters. Each needs the user's permission, and is undone even if Outlast exits."""

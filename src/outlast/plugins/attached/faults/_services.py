@@ -19,10 +19,13 @@ _POOLERS: Final = ("pgbouncer", "pgpool")
 
 
 class UnitStop(SteppedFault):
-    """Runs ``systemctl stop``. Healing starts that unit alone; those that stopped with it return after the run."""
+    """Stops a service with ``systemctl stop``.
+
+    Healing starts only that unit. The dependent units that stopped with it are started after the run.
+    """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require agents."""
+        """Return why the fault is unavailable if the machines have no working agents, otherwise None."""
         return self.machines.lacks(filters=False)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -35,7 +38,7 @@ class UnitStop(SteppedFault):
                 )
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Return the steps for a unit that is running."""
+        """Plan the steps that stop and start the unit. Raises HostError if the unit is not running."""
         program, units = str(program_of(self.attached, self.name, injection.params)), self.units.of(target)
         unit = units[program]
         stopped = await self.units.with_dependents(target, [unit])
@@ -47,13 +50,13 @@ class UnitStop(SteppedFault):
         action = MachineAction(target, self.units.steps("stop", [unit]), self.units.steps("start", [unit]))
         action.before["unit"] = unit
         action.afterwards = self.units.steps("start", stopped[1:])
-        if program in _POOLERS:  # it would wait for the workload's clients, which never leave
+        if program in _POOLERS:  # a pooler would wait forever for the workload's clients to disconnect
             selector = self.units.selector(target, program)
             action.steps.append({"signal": "SIGKILL", "to": selector, "after_s": DRAIN_S})
         return action
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop the unit, and wait for as long as that takes."""
+        """Stop the unit, and wait up to ``SHUTDOWN_S`` until it has stopped."""
         await super().act(cluster, injection)
 
         async def unmet() -> str:
@@ -83,14 +86,14 @@ class UnitStop(SteppedFault):
 
 
 class CleanReboot(SteppedFault):
-    """Runs ``systemctl reboot``. The machine is away for as long as that takes, and healing only waits for it."""
+    """Runs ``systemctl reboot``. The fault lasts as long as the reboot, so healing only waits for the machine."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require agents, on machines that are not this one."""
+        """Return why the fault is unavailable, or None. It needs agents on machines other than Outlast's own."""
         return self.machines.lacks(filters=True)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Return the one step. Nothing can undo it."""
+        """Plan the reboot command. It has no undo step."""
         await self.machines.facts(target)
         if reason := self.machines.cannot_filter(target):
             raise HostError(reason)
@@ -124,11 +127,11 @@ class CleanReboot(SteppedFault):
         return Effect(True, f"{', '.join(injection.targets)} is rebooting")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """The reboot is the fault itself, so it does not end early."""
+        """Return None: the reboot is the fault itself, so it does not count as an early end."""
         return None
 
     def reboot(self, injection: Injection) -> End | None:
-        """See ``ended``."""
+        """Return None, for the same reason as ``ended``."""
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

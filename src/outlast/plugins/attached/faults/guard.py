@@ -70,7 +70,7 @@ class GuardedFault(Fault):
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Set up the fault, unless it is unavailable.
 
-        If it may need a failover, the machines are observed now, because that would delay the fault later.
+        If the fault may need a failover, the machines are inspected now, because doing so later would delay the fault.
         """
         if self.unavailable_reason(cluster) is not None:
             return
@@ -83,7 +83,7 @@ class GuardedFault(Fault):
         """Check the candidates before the workload starts, if the primary is the target and an error is known."""
         view = await self._cluster.view()
         if params.get("to") == view.primary:
-            return  # a later step, which switches back to it
+            return  # this is a later step, which switches back to the current primary
         if view.primary and on in ("primary", view.primary) and await has_known_error(self._cluster):
             await self._require_candidate(Injection(self.name, (view.primary,), params), view)
 
@@ -107,7 +107,7 @@ class GuardedFault(Fault):
         if self.name in self._cluster.attached.hooks:
             await self._cluster.make_way(targets)
         injection = await self._inner.prepare(cluster, targets, params, rng)
-        if self._breaks and injection.targets != targets:  # it also hits the nodes that share their machine
+        if self._breaks and injection.targets != targets:  # the fault also hits co-located nodes
             self._hold_quorum(injection.targets, unhealthy)
             await self._verify(injection.targets)
         await self._require_candidate(injection, view)
@@ -129,7 +129,8 @@ class GuardedFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        A hook cannot distinguish a leak from a recovery, so the kind of fault decides.
+        A hook cannot distinguish a leak from a recovery, so a leak counts as a recovery if the fault is not a lasting
+        one.
         """
         end = await self._inner.ended(cluster, injection)
         end = self._end_found_by_healing(injection) or end
@@ -153,7 +154,7 @@ class GuardedFault(Fault):
                 machines.without_dcs.remove(target)
 
     async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
-        """Raise UnavailableError unless a standby could take over. One that fails the test counts as down."""
+        """Raise UnavailableError unless a standby could take over. A standby that fails the check counts as down."""
         if not self._cluster._needs_candidate:
             return
         targets = set(injection.targets)
@@ -164,7 +165,7 @@ class GuardedFault(Fault):
                 f"cannot inject the fault {self.name}: automatic failover is paused, so no standby would take over",
                 hint="resume automatic failover in the cluster's manager first",
             )
-        # A fault on every node, which limits.nodes must allow, is not meant to leave a candidate.
+        # A fault on every node needs no surviving standby. It runs only if limits.nodes allows it.
         needs_survivor = (
             self._breaks and view.primary in targets and any(node.name not in targets for node in view.nodes)
         )
@@ -187,7 +188,7 @@ class GuardedFault(Fault):
     async def _verify(self, targets: Sequence[str]) -> None:
         """Verify the targets, and their machines if the fault uses them. Targets of active faults are skipped.
 
-        Those were verified before their fault was injected.
+        The skipped targets were verified before their fault was injected.
         """
         machines = self._cluster.machines
         uses_machines = (
@@ -202,7 +203,7 @@ class GuardedFault(Fault):
             await machines.verify(set(targets) - {*nodes, *machines.broken})
 
     async def _stopped_dcs_members(self, targets: Sequence[str]) -> list[str]:
-        """Return the members that do not run, if a target is a member."""
+        """Return the other DCS members that are not running, or [] if no target is a DCS member."""
         attached, machines = self._cluster.attached, self._cluster.machines
         if set(targets).isdisjoint(attached.dcs_hosts):
             return []

@@ -65,7 +65,7 @@ class ContainerPowerOff(HookFault):
     """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Still require agents inside the containers, which prove that these are the right ones."""
+        """Return why the containers have no working agents, or None. The agents verify each container's identity."""
         return self.machines.lacks(filters=False)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:

@@ -110,7 +110,10 @@ class CarriedCut(SteppedFault):
         return places
 
     async def _ports(self, kind: str, places: Mapping[str, tuple[str, int]]) -> tuple[int, ...]:
-        """Return the ports of the servers, or all of the DCS: a member on the target must lose its peers too."""
+        """Return the ports to block: PostgreSQL's ports, or for ``dcs-only`` the ports of the DCS.
+
+        That includes the DCS's peer ports, so that a DCS member on the target is cut off too.
+        """
         if kind != "dcs-only":
             return tuple(places[node.name][1] for node in self.attached.nodes)
         ports = [places[member][1] for member in self.attached.dcs]

@@ -23,8 +23,8 @@ KNOCK_S: Final = 0.5
 class CarriedSignal(SteppedFault):
     """Sends a signal to one of a machine's programs.
 
-    A host fault signals them all, after dropping all traffic except Outlast's SSH. Peers and clients see a dead
-    machine, but it stays up so that its agent can undo the fault.
+    A host fault signals all of the programs, after dropping all traffic except Outlast's SSH. Peers and clients see a
+    dead machine, but it stays up so that its agent can undo the fault.
     """
 
     @property
@@ -69,7 +69,7 @@ class CarriedSignal(SteppedFault):
         action, program = MachineAction(target), program_of(self.attached, self.name, injection.params)
         directory = (await self.machines.facts(target)).data_directory
         own = {
-            name: directory if name == "postgres" else f"{name} of {directory}"  # not another cluster's
+            name: directory if name == "postgres" else f"{name} of {directory}"  # spare other clusters
             for name in self._node_programs(target)
         }
         if self._whole_host:
@@ -88,7 +88,7 @@ class CarriedSignal(SteppedFault):
         return action
 
     def _node_programs(self, host: str) -> list[str]:
-        """Return the manager, if there is one, and PostgreSQL; nothing for a host without a node."""
+        """Return a node's programs: its manager, if any, and PostgreSQL. Return [] for a host that is not a node."""
         is_node = any(node.name == host for node in self.attached.nodes)
         return list(filter(None, (self.attached.manager_program, "postgres"))) if is_node else []
 
@@ -117,10 +117,10 @@ class CarriedSignal(SteppedFault):
         action.filter(arp_silence_table(action.key, spared), "all ARP except that of Outlast's SSH")
 
     async def _signal(self, action: MachineAction, which: str, *, kills: bool) -> list[tuple[int, str, int]]:
-        """Add the steps that signal some processes, and return those."""
+        """Add the steps that signal the processes that ``which`` selects, and return those processes."""
         running = await (await self.machines.agent(action.machine)).ask("processes", which=which)
         action.before[which] = [pid for pid, _state, _parent in running]
-        if kills:  # a machine without power is not reset by its watchdog
+        if kills:  # a power-off disarms the watchdog, which must not reset the machine
             action.steps.append({"signal": "SIGKILL", "to": which, "disarm": self._whole_host})
         else:
             action.steps.append({"signal": "SIGSTOP", "to": which})
@@ -142,19 +142,22 @@ class CarriedSignal(SteppedFault):
             )
 
     async def _take_service(self, action: MachineAction, program: str) -> None:
-        """Signal one service. After a kill, its own unit restarts it or does not."""
+        """Add the steps that signal one service. After a kill, the service's unit decides whether it restarts."""
         target, which = action.machine, self.units.selector(action.machine, program)
         if not await self._signal(action, which, kills=self._kills):
             raise HostError(f"{program} is not running on {target}")
         if self._kills:
             unit = self.units.of(target)[program]
-            # systemd does not notice the death of a program that an init script started.
+            # An init script's unit stays active after its program dies, so it needs a restart instead of a start.
             stays_active = await self.units.show(target, "RemainAfterExit", [unit]) == ["yes"]
             (start,) = self.units.steps("restart" if stays_active else "start", [unit])
             action.undo.append(start | {"unless": which} if stays_active else start)
 
     async def _take_services(self, action: MachineAction, own: Mapping[str, str]) -> None:
-        """Signal the rest of a host. After a power-off, nothing restarts until the healing starts what a boot would."""
+        """Add the steps that signal a host's remaining services.
+
+        After a power-off, nothing restarts until the fault is healed. Healing starts the units that a boot would start.
+        """
         target, host = action.machine, self.attached.host(action.machine)
         units = self.units.of(target)
         running = await self.units.with_dependents(target, units.values()) if units else []

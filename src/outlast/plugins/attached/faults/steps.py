@@ -35,8 +35,10 @@ class MachineAction:
         before: The state before the fault, which ``effective`` compares with.
         boot: The ID of the machine's boot when the fault was planned.
         services: The units that must run again if the machine boots.
-        afterwards: What the agent restores when it exits. During the run, that would help the cluster.
-        stays_down_if_replaced: Whether it kills a primary that no manager would keep from starting as a second one.
+        afterwards: The steps that the agent runs when it exits. They are deferred because they would help the cluster
+            recover during the run.
+        stays_down_if_replaced: Whether the killed primary must stay down after a failover, because no manager would
+            stop it from starting as a second primary.
     """
 
     machine: str
@@ -111,7 +113,7 @@ class SteppedFault(Fault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make every agent undo its steps.
 
-        Raises HostError also if an agent was lost without a reboot, because the fault then ended early.
+        This also raises HostError if an agent was lost without a reboot, because the fault then ended early.
         """
         for failure in await asyncio.gather(*map(self._undo, actions_of(injection)), return_exceptions=True):
             if failure is not None:
@@ -125,9 +127,9 @@ class SteppedFault(Fault):
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
 
     async def _restoring(self, host: str, disabled: Sequence[str]) -> list[Step]:
-        """Return the steps that start, after the run, the units that a boot does not.
+        """Return the steps to run after the run, which start the units that are not enabled at boot.
 
-        A primary's server is left to an operator, because it could return as a second primary.
+        A primary's server is left for an administrator to start, because it could return as a second primary.
         """
         units = self.units.of(host)
         if (server := units.get("postgres")) not in disabled:
@@ -136,13 +138,13 @@ class SteppedFault(Fault):
             return self.units.steps(
                 "start", [unit for unit in disabled if unit not in (server, units.get("repmgrd"))]
             )
-        # repmgrd exits if its server is down.
+        # Restart repmgrd too, because it exits while its server is down.
         return self.units.start_steps(
             host, list(dict.fromkeys(filter(None, (*disabled, units.get("repmgrd")))))
         )
 
     def reboot(self, injection: Injection) -> End | None:
-        """Return the end of a fault whose machines are known to have rebooted since it was planned."""
+        """Return how the fault ended if all of its machines have rebooted since it was planned, otherwise None."""
         booted = [
             self.machines.reboots.get((action.machine, action.boot)) for action in actions_of(injection)
         ]
