@@ -1,4 +1,4 @@
-"""A deployment of Patroni in the terms of a cluster file, and the editors of its files."""
+"""Translates a deployed Patroni cluster into cluster file keys, and edits the deployment's files."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _SYNC_STANDBYS_MAX: Final = 64
 
 
 class DeployedPatroni(DeployedCluster):
-    """Each node reads the dynamic configuration as its own release of Patroni does."""
+    """A user's deployed Patroni cluster, described with the keys of a cluster file.
+
+    The dynamic configuration is interpreted separately for each Patroni release that the nodes run.
+    """
 
     @property
     def _patroni(self) -> PatroniDeployment:
@@ -55,11 +58,11 @@ class DeployedPatroni(DeployedCluster):
         return {host: by_version[member.version] for host, member in members.items()}
 
     def is_node(self, host: str) -> bool:
-        """Leave out a PostgreSQL that Patroni does not manage."""
+        """Return whether Patroni runs on a host. A PostgreSQL server without Patroni is not a node."""
         return host in self._services
 
     def node_keys(self, host: str) -> dict[str, Any]:
-        """Return the tags that decide whether a node may be promoted or synchronous."""
+        """Return a node's role, and the tags that decide whether it may be promoted or synchronous."""
         member = self._patroni.members[host]
         is_never_synchronous = member.barring_tag("sync") is not None
         tags: dict[str, bool | int] = {"nosync": is_never_synchronous}
@@ -96,19 +99,22 @@ class DeployedPatroni(DeployedCluster):
 
     @cached_property
     def _dcs_members(self) -> list[str]:
-        """The hosts that run the DCS without a node, and further names if a cluster file needs more."""
+        """The names of the DCS members: the voting DCS hosts that are not database nodes.
+
+        An unused name is added if the count is even, because a cluster file needs an odd number of members.
+        """
         own = [host for host in self.deployment.stores.voting_hosts if host not in self.hosts][:DCS_MAX]
         return own if len(own) % 2 else [*own, *self.unused_names("dcs", 1)]
 
     def parameters_on(self, host: str) -> FileSettings:
-        """Add the WAL that Patroni keeps by default."""
+        """Return a host's PostgreSQL parameters, with Patroni's default ``wal_keep_size`` as a fallback."""
         parameters = self._patroni.parameters_on(self._services[host])
         if not parameters["wal_keep_size"] and not parameters["wal_keep_segments"]:
             parameters.entries["wal_keep_size"] = FileSetting("patroni", "", value=_DEFAULT_WAL_KEEP_SIZE)
         return parameters
 
     def sync_keys(self, host: str) -> dict[str, Any]:
-        """Return Patroni's synchronous mode."""
+        """Return the cluster file keys that describe Patroni's synchronous mode."""
         dynamic = self._dynamics[host]
         if not dynamic.is_synchronous:
             return {"sync": "off"}
@@ -118,14 +124,17 @@ class DeployedPatroni(DeployedCluster):
         return {"sync": "strict" if dynamic.is_strict else "on", "sync_standbys": count}
 
     def database_editors(self) -> list[DeployedEditor]:
-        """Prefer a change of the live settings alone, because no node has to be reloaded for it."""
+        """Return the editors to try, in order of preference.
+
+        Editing only the live dynamic configuration is preferred, because no node has to be reloaded.
+        """
         if self.deployment.stack.live_settings:
             return [_LiveSettingsEditor(self._patroni), _NodeFilesEditor(self._patroni)]
         return [_NodeFilesEditor(self._patroni)]
 
 
 class _NodeFilesEditor(DeployedEditor, PatroniEditor):
-    """Changes the nodes' own files, together with the dynamic configuration that they do not override."""
+    """Edits each node's files, and the dynamic configuration for keys that a node does not override."""
 
     def __init__(self, patroni: PatroniDeployment) -> None:
         self._patroni = patroni
@@ -133,7 +142,7 @@ class _NodeFilesEditor(DeployedEditor, PatroniEditor):
         self.files = [source.file for source in sources if source.file]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set each key in the file that states it, or else in the one that has its section."""
+        """Yield edits that set each key in the file that defines it, or else in the file with its section."""
         dynamic, tags = dynamic_settings(_with_timing(self._patroni, change)), node_tags(change)
         shared: set[Path] = set()
         for service in self._patroni.services:
@@ -145,7 +154,7 @@ class _NodeFilesEditor(DeployedEditor, PatroniEditor):
         yield from _dynamic_edits(self._patroni, {path: dynamic[path] for path in dynamic if path in shared})
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Name the same timeouts as the diff."""
+        """Return the rollout steps, including the extra timeouts that ``_with_timing`` adds to the diff."""
         return super().follow_up(sources, _with_timing(self._patroni, change))
 
 
@@ -157,16 +166,19 @@ class _LiveSettingsEditor(DeployedEditor, ShowConfigEditor):
         self.files = [patroni.dynamic.stated.root.file]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set the dynamic settings."""
+        """Return the edits that apply the change to the dynamic configuration."""
         return _dynamic_edits(self._patroni, dynamic_settings(_with_timing(self._patroni, change)))
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Name the same timeouts as the diff."""
+        """Return the rollout steps, including the extra timeouts that ``_with_timing`` adds to the diff."""
         return super().follow_up(sources, _with_timing(self._patroni, change))
 
 
 def _with_timing(patroni: PatroniDeployment, change: SettingsChange) -> SettingsChange:
-    """If a timeout changes, also state those that Patroni has adjusted, so that they keep their effective values."""
+    """Extend a change of one timeout with the other timeouts that Patroni has silently adjusted.
+
+    Writing the adjusted timeouts explicitly makes them keep their effective values after the change.
+    """
     wanted, asked = asdict(timing(change.after)), patroni.dynamic.asked_timing
     if wanted.keys().isdisjoint(change.named("patroni")):
         return change
@@ -179,7 +191,7 @@ def _with_timing(patroni: PatroniDeployment, change: SettingsChange) -> Settings
 def _overrides(
     patroni: PatroniDeployment, service: HostService, dynamic: Mapping[Path, JsonValue]
 ) -> dict[Path, FileSetting]:
-    """Return the lines with which a node's own files, or ALTER SYSTEM, override some dynamic settings."""
+    """Return the settings in a node's files, or from ALTER SYSTEM, that override keys of ``dynamic``."""
     section = patroni.members[service.host.name].postgresql(patroni.dynamic)
     overrides = {}
     for path in (path for path in dynamic if path[0] == "postgresql"):
@@ -194,7 +206,11 @@ def _overrides(
 def _dynamic_edits(
     patroni: PatroniDeployment, values: Mapping[Path, JsonValue]
 ) -> Iterator[tuple[str, Edit]]:
-    """Yield the edits of the live settings. Without those, edit the ``bootstrap.dcs`` of every node that has one."""
+    """Yield the edits that write ``values`` to the dynamic configuration.
+
+    The saved live configuration is edited if there is one. The fallback is ``bootstrap.dcs`` in every node
+    that has a ``bootstrap`` section.
+    """
     if patroni.stack.live_settings:
         places = [patroni.dynamic.stated]
     else:

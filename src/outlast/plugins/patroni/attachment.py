@@ -40,7 +40,7 @@ from outlast.timeout_scaling import scaled
 
 SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0
-"""Short, because otherwise an unreachable API would delay every fault."""
+"""The timeout for checking an API's identity. It is short, so that a dead API barely delays each fault."""
 _TRUE: Final = ("true", "on", "yes", "1")
 _LOOP_WAIT_S: Final = 10
 _SYNCHRONOUS: Final = ("sync_standby", "quorum_standby")
@@ -122,7 +122,7 @@ class PatroniAttachment(SwitchoverAttachment):
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Read the dynamic configuration and the members' tags."""
-        # imported lazily: only assess needs it
+        # imported lazily: only `outlast assess` needs this module
         from outlast.plugins.patroni.live_configuration import take_answers
 
         manager = self.manager(access)
@@ -133,7 +133,10 @@ class PatroniAttachment(SwitchoverAttachment):
         take_answers(config.body, members(cluster), live)
 
     def missing(self, access: ManagerAccess) -> str | None:
-        """Return what is missing, or None. One node's API URL is required, and certificates require HTTPS."""
+        """Return why ``access`` is not enough to reach Patroni, or None.
+
+        At least one node's API URL is required. If certificates are given, every URL must use HTTPS.
+        """
         plain = [url for url in access.apis.values() if not url.startswith(HTTPS)]
         if access.tls and plain:
             return f"has TLS certificates for its REST API, but {plain[0]} is not an https URL"
@@ -249,7 +252,7 @@ class PatroniManager:
                     raise WrongTargetError(f"the REST API of {name} ({self._urls[name]}) {mismatch}")
                 if _started(about) and not server.started_otherwise(_started(about)):
                     return
-            # Patroni starts each server with its scope as cluster_name.
+            # Fall back to comparing cluster_name, which Patroni sets to its scope on every server.
             if self._scope and server.cluster_name != self._scope:
                 raise WrongTargetError(
                     f"the address of {name} points to a different cluster: expected cluster_name {self._scope!r} "
@@ -270,7 +273,8 @@ class PatroniManager:
         scope, member = _own(about, "scope"), _own(about, "name")
         if self._scope and scope != self._scope:
             return f"belongs to a different cluster: expected scope {self._scope!r}, got {scope!r}"
-        # A clone may have the same scope and names in another DCS.
+        # Also compare the server's start time, because a clone may have the same scope and names in another
+        # DCS.
         server = servers.get(as_name(member))
         if server is not None and server.started_otherwise(_started(about)):
             return f"does not manage the attached server {as_name(member)}: the reported postmaster start times differ"
@@ -326,14 +330,21 @@ class PatroniManager:
         return found
 
     async def _is_synchronous(self, config: http.Answer) -> bool:
-        """Return whether Patroni promotes only synchronous standbys. Before version 4, it takes quorum for off."""
+        """Return whether Patroni promotes only synchronous standbys.
+
+        Before version 4, Patroni treats ``synchronous_mode: quorum`` as off.
+        """
         mode = _sync_policy(config).mode
         if mode == "quorum":
             return not re.match(r"[123]\.", _own(await self.ask("/patroni"), "version"))
         return mode != "off"
 
     async def _own_status(self, name: str, found: Eligibility) -> http.Answer | None:
-        """Return a node's GET /patroni, or None if it has no API in this cluster or that does not answer."""
+        """Return a node's response to GET /patroni.
+
+        Returns None if the node has no API URL, or the API belongs to another cluster or does not respond.
+        The reason for a missing response is recorded in ``found.silent``.
+        """
         if name not in self._urls:
             return None
         try:
@@ -399,7 +410,7 @@ def _member_name(
 
 
 def _describes(status: http.Answer, name: str, member: Mapping[str, object]) -> bool:
-    """Return whether a GET /patroni response is a member's own, and not that of another behind a proxy."""
+    """Return whether a GET /patroni response came from member ``name``. A proxy may route it elsewhere."""
     if own := _own(status, "name"):
         return own == name
     # Older versions do not report their name.
@@ -416,7 +427,8 @@ def _barring_tag(tags: object) -> str:
 
 
 def _outage_s(config: http.Answer) -> float:
-    from outlast.plugins.patroni.settings import outage_model  # imported lazily: only attaching needs it
+    # imported lazily: only `outlast attach` needs this module
+    from outlast.plugins.patroni.settings import outage_model
 
     pace = {key: str(config.field(key)) for key in ("ttl", "loop_wait")}
     known = {key: int(value) for key, value in pace.items() if value.isdecimal()}

@@ -38,7 +38,7 @@ ASK_TIMEOUT_S: Final = 10.0
 READ_MARGIN_S: Final = 20.0
 REST_TIMEOUT_S: Final = 30.0
 COPY_TIMEOUT_S: Final = 900.0
-"""Long enough for a base backup of any database that a lab holds."""
+"""The timeout for cloning a node, which allows a base backup of any database that a lab holds."""
 
 SLOT_TIMEOUT_S: Final = 30.0
 OLD_DATA: Final = "outlast.old"
@@ -93,7 +93,8 @@ class PatroniCluster(PatroniServers):
         # After Patroni restarts, the leader key may still be attached to its previous lease.
         if leader_key and leader_key[0] == node:
             leases.add(leader_key[1])
-        # Check this after the reads: a lease that was read while the host was off cannot belong to a live process.
+        # Check the power state after the reads: a lease that was read while the host was off cannot belong to
+        # a live process.
         if self.lab.hosts[node].is_on:
             raise ClusterError(f"{node} is still powered on")
         for lease in leases:
@@ -101,7 +102,7 @@ class PatroniCluster(PatroniServers):
         return "its etcd lease was revoked" if leases else "its etcd lease had already expired"
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return the reason for each standby that Patroni would not promote.
+        """Return why Patroni would not promote a standby, by node name. Eligible standbys are omitted.
 
         A standby is ruled out if it is down or does not respond, if Patroni is paused, or by its tags.
         Source: Patroni's ``Ha.is_failover_possible`` and ``Patroni.nofailover``.
@@ -193,7 +194,7 @@ class PatroniCluster(PatroniServers):
             for node in self.spec.nodes:
                 answer = await self.manager(node.name)
                 if answer is None:
-                    continue  # it reads the configuration when it starts
+                    continue  # a stopped Patroni reads the configuration when it starts
                 if answer.field("pending_restart"):
                     continue
                 seen = answer.field("dcs_last_seen")

@@ -48,9 +48,9 @@ _DEBIAN_SETTINGS: Final = frozenset(
     )
 )
 _DEBIAN_TAGS: Final = frozenset(("nofailover", "noloadbalance", "clonefrom", "nosync", "replicatefrom"))
-"""The tags, and above them the settings, that Debian 12's Patroni 3.0 is known to support.
+"""The node tags that Debian 12's Patroni 3.0 is known to support.
 
-It silently ignores newer ones.
+``_DEBIAN_SETTINGS`` is the corresponding list of settings. That release silently ignores newer keys.
 """
 
 
@@ -66,7 +66,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         "bootstrap": {"post_bootstrap": f"sh {CONFIG}/create-database.sh"},
         "postgresql": {
             "basebackup": [{"checkpoint": "fast"}]
-        },  # otherwise each standby waits minutes for a checkpoint
+        },  # without a fast checkpoint, cloning each standby takes minutes
     }
     configs = configurations(spec, start, metrics=True)
     balancers = [service for service in spec.services if service.kind == "haproxy"]

@@ -22,7 +22,7 @@ from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.systems.assessment import FailureMode
 
 BURST_MB: Final = 64
-"""The amount of WAL that the ``wal_burst`` fault writes."""
+"""The amount of WAL, in megabytes, that the ``wal_burst`` fault writes."""
 _RESTARTED: Final = "a unit restarts a killed Patroni at once, as Debian's patroni.service does"
 SMALL_LAG_BYTES: Final = 16_384
 """Below this maximum_lag_on_failover, a few seconds of unreplicated commits can disqualify every standby."""
@@ -61,7 +61,7 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
 
 
 class PatroniFailures(FailureCatalog):
-    """Adds the failures of Patroni itself and of etcd."""
+    """The failure catalog for Patroni, which adds failures of Patroni and etcd to the common catalog."""
 
     restarts_postgres = True
 
@@ -81,9 +81,9 @@ class PatroniFailures(FailureCatalog):
         return any(settings.may_lead(settings.member_tags(node)) for node in self.standbys)
 
     def candidates(self) -> list[str]:
-        """Return the standbys that can be promoted. In synchronous mode, nodes tagged nosync cannot.
+        """Return the standbys that can be promoted.
 
-        If that leaves no standby, the nosync tag is ignored.
+        In synchronous mode, standbys tagged nosync are excluded, unless that would exclude every standby.
         """
         tagged = {node.name: settings.member_tags(node) for node in self.standbys}
         names = [name for name, tags in tagged.items() if settings.may_lead(tags)]
@@ -108,7 +108,10 @@ class PatroniFailures(FailureCatalog):
         return replace(stated, other_hosts=members, lease_s=self.timing.ttl)
 
     def partition_heal(self) -> float | str:
-        """Heal right after the failover. A primary that is still writable then stays so until its next HA cycle."""
+        """Return when to heal a partition: right after the failover.
+
+        An old primary that is still writable at that moment stays writable until its next HA cycle.
+        """
         return "after_failover"
 
     def partition(self) -> FailureMode:
@@ -123,7 +126,7 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, drill=replace(failure.drill, recovery_s=self.timing.loop_wait + 5))
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield a hung Patroni, a killed one, and the known failures of quorum commit."""
+        """Yield the failures in which Patroni hangs or is killed, and the known failures of quorum commit."""
         yield self._manager_lost("manager-hang", "process_pause", "hangs")
         yield self._manager_killed()
         if self.mode.is_quorum and not self.spec.watchdog and self.mode.standbys > 1:
@@ -142,12 +145,12 @@ class PatroniFailures(FailureCatalog):
             {},
             pinned=True,
         )
-        # The healing stands for the unit's restart, so it must not wait for the clients.
+        # Healing this fault simulates systemd's restart of Patroni, so it must not wait for the clients.
         return replace(killed, is_brief=True, assumes=_RESTARTED)
 
     def _manager_lost(self, name: str, fault: str, verb: str) -> FailureMode:
-        # The leader key expires within ttl. After the election and the promotion, a few seconds remain in
-        # which clients can write to both nodes.
+        # The fault must outlast the leader key, which expires within ttl. The extra time covers the election
+        # and the promotion, and leaves a few seconds in which clients can write to both nodes.
         away_s = self.timing.ttl + 10
         return self.replaced(
             name,
@@ -202,7 +205,10 @@ class PatroniFailures(FailureCatalog):
         )
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the loss of the DCS, for long enough that a primary without failsafe_mode demotes itself."""
+        """Yield the failures of etcd, and a rolling reboot of all hosts.
+
+        The etcd outage lasts long enough for a primary without failsafe_mode to demote itself.
+        """
         members = sites(self.spec)[0].dcs
         majority = ",".join(member.name for member in members[: len(members) // 2 + 1])
         yield self.survived(
@@ -216,7 +222,7 @@ class PatroniFailures(FailureCatalog):
         yield self._rolling_reboot()
 
     def _rolling_reboot(self) -> FailureMode:
-        """Return a clean stop of each member in turn: etcd first, and the primary last."""
+        """Return the failure mode that cleanly restarts each host in turn: etcd first, the primary last."""
         members = [member.name for member in sites(self.spec)[0].dcs]
         nodes = [node.name for node in (*self.standbys, self.spec.primary())]
         steps = [step("stop_all_start_all", name, START_S, dcs=False) for name in members]
@@ -230,7 +236,7 @@ class PatroniFailures(FailureCatalog):
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
             yield self.reader_blocks_promotion("sync-standby")
         if self._cuts_standby_link():
-            # The cut lasts longer if writes are still waiting.
+            # This is the planned length of the partition. It lasts longer if writes are still blocked.
             stall_s = min(self.sender_timeout_s(), 2 * self.failover_s) + self.loop_s + BRIEF_S
             cut = step("net_partition", "sync-standby", stall_s, kind="replication-only")
             stall = self.survived("sync-standby-stalls", "Replication to the synchronous standby stalls", cut)
@@ -243,7 +249,8 @@ class PatroniFailures(FailureCatalog):
             yield self._standby_needs_old_wal()
 
     def _unconfirmed_wal(self) -> FailureMode:
-        published_s = self.timing.loop_wait + 5  # until Patroni has published the primary's position
+        # long enough for Patroni to publish the primary's WAL position
+        published_s = self.timing.loop_wait + 5
         return self.weakness(
             self.replaced(
                 "unconfirmed-wal",
@@ -266,14 +273,17 @@ class PatroniFailures(FailureCatalog):
         return replace(failure, origin="weakness", tolerated=True, needs_manual_recovery=blocked)
 
     def _retained_mb(self) -> float:
-        """Return how much WAL the primary retains for a disconnected standby."""
+        """Return how many megabytes of WAL the primary retains for a disconnected standby."""
         kept = _megabytes(self.mode.parameters["wal_keep_size"])
         if not postgresql_setting(self.spec, "use_slots"):
             return kept
         return max(kept, _megabytes(self.mode.parameters.get("max_slot_wal_keep_size", "-1")))
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add a known data loss that the simulation misses, and the promotion of a standby cluster."""
+        """Yield the failures that the assessment does not test.
+
+        Patroni adds a known data loss that the simulation misses, and the promotion of a standby cluster.
+        """
         yield UntestedItem(
             "A frozen primary resumes after a failover, while no node holds the leader key",
             "this can lose data even in strict mode with a watchdog; test it with outlast drill stale-primary-returns",

@@ -123,7 +123,7 @@ def package_folder(program: Path | None) -> Path | None:
 
 
 def _sources(program: Path | None) -> Iterator[str]:
-    """Yield the text of each module of a build."""
+    """Yield the source text of each Python module in a Patroni program's package."""
     folder = package_folder(program)
     if not folder:
         return

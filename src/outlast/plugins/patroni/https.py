@@ -15,9 +15,9 @@ _NOT_TLS: Final = (
     "UNKNOWN_PROTOCOL",
     "PACKET_LENGTH_TOO_LONG",
 )
-"""OpenSSL's reasons when the peer answers a handshake in plain text."""
+"""The OpenSSL error reasons that occur when the peer answers a handshake in plain text."""
 _WRONG_NAME: Final = (62, 64)
-"""X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
+"""OpenSSL's verify codes X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
 
 
 def tls_context(given: ApiTls) -> ssl.SSLContext:
@@ -53,7 +53,7 @@ def _is_hang_up(error: BaseException | None) -> bool:
 
 
 def explain(url: str, error: OSError) -> str:
-    """Return why a request failed, with the option that would help."""
+    """Return why a request failed, with advice on how to fix a TLS problem."""
     if isinstance(error, ssl.SSLCertVerificationError):
         remedy = (
             "use a host name that is listed in the certificate"

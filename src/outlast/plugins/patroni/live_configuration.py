@@ -20,7 +20,7 @@ _POSTGRESQL: Final = (
 )
 _SCRIPTS: Final = ("pre_promote", "before_stop")
 _LEFT_OUT: Final = "left out"
-"""A placeholder for values whose presence is all that the importer needs."""
+"""A placeholder for a redacted value. The importer only needs to know that the key is set."""
 _UNSEEN: Final[Mapping[Path, str]] = {
     (
         "watchdog",

@@ -11,7 +11,10 @@ from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
 from outlast.plugins.patroni.settings import REST_PORT
 
 PATRONI_SCRAPE_S: Final = 5
-"""The process that holds the leader lock also serves the REST API, so it must not be kept busy."""
+"""The scrape interval for Patroni, in seconds.
+
+Scrapes are infrequent because the process that serves the REST API also renews the leader key.
+"""
 
 
 def _jobs(spec: ClusterSpec) -> list[ScrapeJob]:

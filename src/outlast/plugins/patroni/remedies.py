@@ -21,7 +21,7 @@ from outlast.systems.assessment import Remedy
 
 FASTEST: Final = settings.TIMINGS["fast"]
 ELECTION_S: Final = 2
-"""A candidate waits this long for the dead leader's REST API, so no outage is shorter than ttl plus this."""
+"""The seconds that a candidate waits for the dead leader's REST API, which add to ``ttl`` in a failover."""
 DEFAULT_LAG_BYTES: Final = 1_048_576
 RETRIEVE_RETRY_MS: Final = 500
 _RENEWED_KEY: Final = "leader-key-renewed-after-reset"
@@ -33,7 +33,7 @@ _QUORUM_RISK: Final = (
 
 
 class PatroniRemedies(RemedyCatalog):
-    """Adds Patroni's remedies: the watchdog, failsafe mode, timeouts and pg_rewind."""
+    """The remedy catalog for Patroni, which adds the watchdog, failsafe mode, timeouts and pg_rewind."""
 
     def remedies(self) -> tuple[Remedy, ...]:
         """Return the remedies. Data loss remedies that keep quorum commit get a warning about its known losses."""
@@ -70,7 +70,10 @@ class PatroniRemedies(RemedyCatalog):
             yield together(*durable, self.more_sync_standbys())
 
     def for_two_writers(self) -> Iterator[Remedy]:
-        """Yield the watchdog, which fences the old primary. It cannot help a frozen host, where it freezes too."""
+        """Yield remedies for split brain, including the watchdog, which fences the old primary.
+
+        The watchdog cannot help on a frozen host, because it freezes too.
+        """
         yield from self._timeline_check()
         if self._hits_manager() or not self.hits("host_frozen"):
             yield from self.fences()
@@ -96,7 +99,10 @@ class PatroniRemedies(RemedyCatalog):
         yield from super().for_no_failover()
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
-        """Yield pg_rewind, slots, and a new clone as the last resort if pg_rewind ran and nothing else is to blame."""
+        """Yield remedies for a node that did not rejoin, such as pg_rewind and replication slots.
+
+        Erasing and cloning the node is the last resort, offered only if a failed pg_rewind is the sole cause.
+        """
         yield from self._timeline_check()
         if self.is_caused_by("old-timeline-from-archive"):
             yield from self._quicker_timeline_switch()
@@ -127,7 +133,7 @@ class PatroniRemedies(RemedyCatalog):
         yield replace(together(*rewind, clone), _erases_data=True)
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """Yield failsafe mode first if the primary lost only the DCS."""
+        """Yield remedies for slow recovery, starting with failsafe mode if the primary lost only the DCS."""
         if self._lost_dcs():
             yield from self._failsafe()
         if self._cannot_serve():
@@ -152,7 +158,7 @@ class PatroniRemedies(RemedyCatalog):
             yield self._timing(settings.PatroniTiming(ttl, now.loop_wait, retry_timeout), cost)
 
     def advice(self) -> str:
-        """Return advice, which explains an RTO that is shorter than Patroni's fastest failover."""
+        """Return advice for the finding. If no Patroni failover can meet the RTO, the advice explains why."""
         floor_s, rto_s = FASTEST.ttl + ELECTION_S, self.symptom.rto_s
         is_slow = self.symptom.kind is FindingKind.SLOW_RECOVERY and not self.mode.blocks_without(1)
         if is_slow and rto_s is not None and rto_s < floor_s and self._waits_for_ttl():
@@ -166,7 +172,7 @@ class PatroniRemedies(RemedyCatalog):
         return "Or turn off synchronous_mode_strict, but commits then exist on only one node until the other is back."
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield the watchdog, unless the cluster already has one."""
+        """Yield the remedy that enables the watchdog, unless the cluster already has one."""
         if self.spec.watchdog:
             return
         mode = {"patroni.watchdog.mode": "required"} if "watchdog" in PATRONI.of(self.spec) else {}
@@ -177,11 +183,11 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield timeouts that shorten a failover.
+        """Yield remedies with timeouts that shorten a failover.
 
-        If a key has to expire, the outage is ttl + loop_wait + a margin. The first remedy has the longest
-        timeouts that meet the RTO, and the second has the shortest that Patroni allows. Otherwise only
-        loop_wait is reduced.
+        If recovery waits for a key to expire, the outage is ttl + loop_wait + a margin. The first remedy then
+        has the longest timeouts that meet the RTO, and the second has the shortest that Patroni allows. If no
+        key has to expire, only loop_wait is reduced.
         """
         target_s, now = self.target_s(), settings.timing(self.spec)
         if target_s is None:
@@ -197,7 +203,8 @@ class PatroniRemedies(RemedyCatalog):
             return
         loop_wait = max(1, min(now.loop_wait, int(target_s / 10)))
         longest = int(target_s - loop_wait - settings.FAILOVER_MARGIN_S)
-        if self.is_caused_by(_RENEWED_KEY):  # ttl passes twice, less the watchdog's margin
+        # The outage then lasts twice the ttl, minus the watchdog's margin.
+        if self.is_caused_by(_RENEWED_KEY):
             longest = (longest + settings.WATCHDOG_MARGIN_S - ELECTION_S) // 2
         for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
             retry_timeout = min(now.retry_timeout, (ttl - wait) // 2)
@@ -223,12 +230,12 @@ class PatroniRemedies(RemedyCatalog):
         would avoid the wait, but it can lose committed writes, even with a watchdog.
         """
         if any(entry.params.get("kind") == "replication-only" for entry in self.faults()):
-            yield from self.shorter_sender_timeout()  # the standby keeps its key
+            yield from self.shorter_sender_timeout()  # the standby's member key does not expire
         yield from self.faster_failover()
         yield from self.shorter_sender_timeout()
 
     def _commits_without_a_standby(self) -> bool:
-        """Outside strict mode, Patroni also stops waiting for the last standby."""
+        """Return whether commits continue after a standby is lost, which Patroni allows outside strict mode."""
         return super()._commits_without_a_standby() or (self.mode.waits and not self.mode.blocks_without(1))
 
     def sync_on(self) -> Remedy:
@@ -241,13 +248,13 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def more_sync_standbys(self) -> Remedy:
-        """Also update synchronous_node_count if the cluster file sets it."""
+        """Return the remedy that adds a synchronous standby, updating an explicit ``synchronous_node_count``."""
         remedy = super().more_sync_standbys()
         restated = self._restated("synchronous_node_count", self.mode.count + 1)
         return Remedy({**remedy.settings, **restated}, remedy.cost)
 
     def parameter(self, name: str, value: str, cost: str) -> Remedy:
-        """Return a parameter change. If the node's local file sets it, change it there, as it overrides the DCS."""
+        """Return a remedy that sets a parameter, in patroni.yml if a value there would override the DCS."""
         own = postgresql_setting(self.spec, "parameters")
         is_own = name in settings.file_parameters(self.spec, self.spec.primary())
         if is_own and isinstance(own, Mapping) and name in own:
@@ -288,7 +295,10 @@ class PatroniRemedies(RemedyCatalog):
             )
 
     def _timeline_check(self) -> Iterator[Remedy]:
-        """A stale node's promotion loses writes, reuses a timeline's number, and so strands the other nodes."""
+        """Yield ``check_timeline`` for the stale node drill with asynchronous replication.
+
+        Promoting a stale node loses writes and reuses a timeline ID, so the other nodes cannot follow it.
+        """
         if self.symptom.drill.name == STALE_NODE and not self.mode.is_synchronous:
             yield Remedy(
                 {"patroni.check_timeline": True},
@@ -307,7 +317,7 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def _candidate(self) -> Iterator[Remedy]:
-        """If no standby can be promoted, yield the tag and priority changes that make the first one eligible."""
+        """If no standby can be promoted, yield the tag and priority changes that make the first standby eligible."""
         standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
         if not standbys or any(settings.may_lead(settings.member_tags(node)) for _, node in standbys):
             return
@@ -325,7 +335,7 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(changed, cost)
 
     def _restated(self, name: str, value: object) -> dict[str, object]:
-        """Return the change to a ``patroni`` setting if the cluster file sets it, since it overrides ``sync``."""
+        """Return a change of ``patroni.<name>`` if the cluster file sets that key, which overrides ``sync``."""
         return {f"patroni.{name}": value} if name in PATRONI.of(self.spec) else {}
 
     def _cannot_serve(self) -> bool:

@@ -17,7 +17,8 @@ _UNAUTHORIZED: Final = 401
 _FORBIDDEN: Final = 403
 
 _UNFINISHED: Final = (
-    # Patroni wrote the request to the DCS but saw no new leader (api.py, poll_failover_result).
+    # Patroni wrote the switchover or failover request to the DCS, but saw no new leader (api.py,
+    # poll_failover_result).
     *(
         f"{action} {result}"
         for action in ("Switchover", "Failover")
@@ -87,7 +88,7 @@ class PatroniApi:
                 user=self.login,
                 context=self.tls,
             )
-        except ssl.SSLError:  # a failed verification is a ValueError too
+        except ssl.SSLError:  # SSLCertVerificationError is also a ValueError
             raise
         except ValueError as error:
             raise ConnectionError(str(error)) from error

@@ -1,4 +1,4 @@
-"""The section ``patroni`` of a cluster file."""
+"""Declares the ``patroni`` section of a cluster file."""
 
 from __future__ import annotations
 

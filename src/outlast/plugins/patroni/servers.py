@@ -105,8 +105,9 @@ class PatroniServers(OperableServers):
         return await etcd.leader(self.lab, self.site.dcs)
 
     def dcs_cluster(self) -> Cluster:
-        """Return the etcd members of the site that takes writes, as a cluster of their own."""
-        from outlast.plugins.etcd._dcs import EtcdDcs  # imported lazily: only the consensus suite needs it
+        """Return the etcd members of the writable site as a separate ``Cluster`` object."""
+        # imported lazily: only the consensus suite needs this module
+        from outlast.plugins.etcd._dcs import EtcdDcs
 
         return EtcdDcs(self, self.site.dcs, self.start_etcd)
 
@@ -164,7 +165,7 @@ class PatroniServers(OperableServers):
         members = site_of(self.spec, node).dcs
         options = etcd.member_options(self.spec, len(members))
         program = etcd.etcd_of(self.spec)
-        env = {**etcd.SMALL_HEAP, "GOMAXPROCS": "1"}  # more threads only spin at this load
+        env = {**etcd.SMALL_HEAP, "GOMAXPROCS": "1"}  # more threads would only waste CPU at a lab's low load
         await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=env)
 
     async def start_patroni(self, node: str) -> None:
@@ -189,7 +190,7 @@ class PatroniServers(OperableServers):
                 LOOK_TIMEOUT_S,
                 f"the watchdog on {node} to start",
             )
-        exit_watch.unwatch(host, POSTGRES)  # from now on Patroni stops and restarts it
+        exit_watch.unwatch(host, POSTGRES)  # from here on, Patroni may stop and restart PostgreSQL
         own = own_program(self.spec, "patroni")
         await host.spawn(
             Program(
@@ -202,7 +203,7 @@ class PatroniServers(OperableServers):
         )
 
     async def stop_node(self, node: str) -> None:
-        """Stop Patroni on a node cleanly. It first gives up the synchronous standby role, then stops PostgreSQL."""
+        """Stop a node's Patroni cleanly. Patroni gives up the synchronous standby role, then stops PostgreSQL."""
         if not self.lab.hosts[node].is_on:
             return
         await self.end_processes(node, PROCESS, self.process_names(node), STOP_TIMEOUT_S)

@@ -43,7 +43,7 @@ FOLLOWING: Final = ("running", "streaming", "in archive recovery")
 
 FAILOVER_MARGIN_S: Final = 5.0
 WATCHDOG_MARGIN_S: Final = 5
-"""The watchdog fires this long before the leader key expires. This is Patroni's default."""
+"""The watchdog fires this many seconds before the leader key expires. This is Patroni's default."""
 WATCHDOG_PIPE: Final = "watchdog"
 
 NODE_CONF: Final = "node.conf"
@@ -101,10 +101,13 @@ DYNAMIC_KEYS: Final = frozenset(
 
 _OTHER_STORES: Final = ("consul", "etcd", "exhibitor", "kubernetes", "raft", "zookeeper")
 _PROBED: Final = {"etcd3": ("host", "hosts"), "postgresql": ("listen", "data_dir", "bin_dir", "bin_name")}
-"""The settings that Patroni's validator checks by connecting or running a program, as it does ``restapi``."""
+"""The settings that are not validated, because Patroni's validator would connect or run a program.
+
+The whole ``restapi`` section is skipped for the same reason.
+"""
 
 BRING_UP_TIMING: Final = TIMINGS["fast"]
-"""The timing during startup, whatever the profile. A short loop_wait means less waiting for each HA cycle."""
+"""The timeouts during startup, whatever the profile. A short loop_wait speeds up each HA cycle."""
 
 
 def health_check(role: Role) -> HealthCheck:
@@ -161,7 +164,7 @@ def refused_settings(spec: ClusterSpec) -> str:
     for store in _OTHER_STORES:
         if store in PATRONI.of(spec):
             return f"patroni.{store} cannot be used, because this lab runs its own etcd3; remove the section"
-    with kept_umask():  # the import takes 0.15 s, so it is skipped if nothing is set
+    with kept_umask():  # imported lazily: the import takes 0.15 s
         from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
@@ -233,7 +236,7 @@ def node_conf(node: NodeSpec) -> str:
 def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
     """Return the dynamic configuration. User settings override the defaults, and ``pace`` overrides both."""
     parameters = server_parameters(spec)
-    parameters.pop("cluster_name")  # Patroni sets it itself, to the scope
+    parameters.pop("cluster_name")  # Patroni sets cluster_name to the scope
     parameters.pop("unix_socket_directories")
     section = PATRONI.of(spec).get("postgresql")  # Patroni ignores use_slots in a local file
     use_slots = section.get("use_slots", True) if isinstance(section, Mapping) else True
@@ -261,7 +264,8 @@ def member_tags(node: NodeSpec) -> Document:
         tags = {"nofailover": True, "nosync": True, **tags}
     if node.priority is not None:
         tags.setdefault("failover_priority", node.priority)
-        # only a synchronous standby is promoted, so the priority must also select that standby
+        # Only a synchronous standby is promoted in synchronous mode, so the priority must also decide which
+        # standby becomes synchronous.
         if "nosync" not in tags:
             # Priority 0 forbids promotion, but the node may still be the synchronous standby of last resort.
             tags.setdefault("sync_priority", max(1, node.priority))
@@ -282,7 +286,7 @@ def member_document(
 def node_document(
     spec: ClusterSpec, node: NodeSpec, bin_dir: Path, credentials: Credentials, folder: Path
 ) -> Document:
-    """Return the patroni.yml of a node whose files are in folder."""
+    """Return the patroni.yml of a node whose files are in the directory ``folder``."""
     site, first = site_of(spec, node.name), sites(spec)[0]
     upstream = {} if site == first else {"standby_cluster": first.as_upstream()}
     etcd_hosts = [f"{member.address}:{CLIENT_PORT}" for member in site.dcs]
@@ -343,7 +347,7 @@ def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
 
 
 def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
-    """Expand ``synchronized_standby_slots: others``. The list differs by node: none has a slot for itself."""
+    """Expand ``synchronized_standby_slots: others`` into the slot names of the site's other nodes."""
     if POSTGRESQL.of(spec).parameters.get(STANDBY_SLOTS) != "others":
         return {}
     from patroni.dcs import slot_name_from_member_name  # imported lazily: most commands do not need Patroni
@@ -355,8 +359,8 @@ def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 def backup_document(pgbackrest: str) -> Document:
     """Return the pgBackRest settings for patroni.yml.
 
-    With them, a node reads WAL from the archive, and restores the latest backup if it or the entire cluster
-    has no data.
+    With these settings, a node reads WAL from the archive. A node without data restores the latest backup,
+    both to join the cluster and to bootstrap it.
     """
     recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
     restore = {"command": f"{pgbackrest} restore", "no_params": True}

@@ -21,7 +21,7 @@ class Site:
         return f"/service/{self.scope}/{name}"
 
     def as_upstream(self) -> dict[str, object]:
-        """Return the ``standby_cluster`` setting with which another site follows this one's primary."""
+        """Return the ``standby_cluster`` setting that makes another site follow this site's primary."""
         return {"host": ",".join(node.address for node in self.nodes), "port": POSTGRES_PORT}
 
 

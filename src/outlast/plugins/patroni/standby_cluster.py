@@ -54,7 +54,7 @@ class TwoSiteCluster(PatroniCluster):
         return leader if leader == target else await super().switchover(target)
 
     async def failover(self, target: str | None) -> str:
-        """Promote target. Across sites, what had not been replicated is lost. Raises ClusterError."""
+        """Promote ``target``. Across sites, unreplicated commits are lost. Raises ClusterError."""
         if target is None or site_of(self.spec, target) == self.site:
             return await super().failover(target)
         leader = await self._change_places(target, lossless=False)

@@ -131,7 +131,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return defaults
 
     def _loop_query(self, spec: ClusterSpec) -> str:
-        # Older releases answer health checks on the loop's own connection. Those queries are not a round of the loop.
+        # This query returns when Patroni's last HA cycle began. Older releases answer health checks on the HA
+        # loop's connection, so it excludes those queries, which do not mark a cycle.
         return (
             "SELECT max(CASE WHEN application_name = 'Patroni' AND query ~ 'pg_postmaster_start_time' "
             "THEN 'epoch' ELSE query_start END) "
@@ -151,7 +152,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, None when it can."""
+        """Return why this machine cannot run ``spec``, or None if it can."""
         try:
             postgres_of(spec)
             etcd.etcd_of(spec)
@@ -166,7 +167,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return kind(lab, spec, credentials.load(lab.folder))
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
-        """Also return True if the user has set ``synchronous_mode`` directly."""
+        """Return whether commits may be synchronous, which includes an explicit ``synchronous_mode``."""
         return super().may_be_synchronous(spec) or "synchronous_mode" in PATRONI.of(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
@@ -211,7 +212,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
         await asyncio.gather(*(self._keep_custom_parameters(cluster, name) for name in others))
         wanted = settings.timing(spec)
-        # A configuration change also wakes the leader, which then selects the synchronous standby at once.
+        # Resend the timeouts to wake the leader, which then selects the synchronous standby at once.
         await self._configure(cluster, first, settings.BRING_UP_TIMING)
         await self._until_sync_recorded(cluster)
         await wait_for_with_logs(
@@ -226,10 +227,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
                 await self._configure(cluster, leader, wanted)
 
     async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
-        """Wait briefly for Patroni to record a synchronous standby, which takes it about two seconds.
+        """Wait briefly for Patroni to record a synchronous standby, which takes about two seconds.
 
-        This polls only etcd. The health check that follows is more expensive, because it logs in to every
-        server on each poll, and it is the one that reports failures.
+        This polls only etcd, and ignores a timeout. The health check that follows reports failures, but is
+        more expensive, because it logs in to every server on each poll.
         """
         if cluster.spec.sync == "off" or len(cluster.site.nodes) == 1:
             return
@@ -263,7 +264,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             await publish(lab, spec, self.ports(spec), node)
 
     async def _start_servers(self, cluster: PatroniCluster, servers: Mapping[str, PostgresServer]) -> None:
-        """Start every server from its copy of the seed. The standbys stream from the primary from the start."""
+        """Start every server from its copy of the seed data directory, and wait until the standbys stream."""
         from patroni.dcs import (
             slot_name_from_member_name,
         )  # imported lazily: most commands do not need Patroni
@@ -284,8 +285,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             for name, slot in slots.items():
                 await servers[name].become_standby_of(primary.address, REPLICATOR, slot)
             await asyncio.gather(*(servers[name].start(self._timeouts.replica_s) for name in slots))
-            # Patroni's first HA cycle drops the slots of members that it does not know yet, unless the slots
-            # are active.
+            # Wait until the slots are active. Patroni's first HA cycle drops the inactive slots of members
+            # that it does not know yet.
             await wait_for_with_logs(
                 lambda: not_streaming(connection, slots),
                 self._timeouts.replica_s,
@@ -316,7 +317,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     async def _keep_custom_parameters(self, cluster: PatroniCluster, node: str) -> None:
         """Make Patroni write a standby's custom (dotted) parameters, which it drops if pg_settings lacks them.
 
-        This takes a reload, after which Patroni pauses for a second, so it is skipped if there are none.
+        This needs a reload, after which Patroni pauses for a second, so it is skipped without such
+        parameters.
         """
         spec = settings.as_run_on(cluster.spec, cluster.node(node))
         custom = [name for name in POSTGRESQL.of(spec).parameters if "." in name]
@@ -349,8 +351,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         role, state = answer.field("role"), answer.field("state")
         if role != "replica" or state not in settings.FOLLOWING:
             return f"Patroni reports role {role} and state {state}"
-        # The leader picks its synchronous standby from the member keys in etcd, and a node writes its key
-        # only after its API is up.
+        # Also wait for the member key. The leader picks its synchronous standby from the member keys in etcd,
+        # and a node writes its key only after its API is up.
         site = site_of(cluster.spec, node)
         with contextlib.suppress(ConnectionError):
             if await etcd.get(cluster.lab, site.dcs, site.key(f"members/{node}")):
@@ -368,7 +370,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         wanted = {"ttl": timing.ttl, "loop_wait": timing.loop_wait, "retry_timeout": timing.retry_timeout}
 
         async def refused() -> str:
-            """The API returns 503 at first, and then resets connections while Patroni applies its initial settings."""
+            """Send the timeouts, and return why the request failed, or "".
+
+            Retries are needed: the API returns 503 at first, and then resets connections while Patroni
+            applies its initial settings.
+            """
             await etcd.check_quota(cluster.lab, cluster.spec)
             return await cluster._refusal(leader.name, "PATCH", "/config", wanted, 10.0)
 
@@ -381,8 +387,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
-        """Add the version of the installed Patroni, unless the user's build runs instead."""
-        from importlib.metadata import PackageNotFoundError, version  # imported lazily: it is slow to import
+        """Return the installed versions, including Patroni's unless the cluster uses the user's own build."""
+        # imported lazily: the module is slow to import
+        from importlib.metadata import PackageNotFoundError, version
 
         found = dict(super().installed_versions(spec))
         if self.name not in spec.bin:
@@ -391,7 +398,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return found
 
     async def reported_versions(self, cluster: PatroniCluster) -> Mapping[str, str]:
-        """Add the versions of the user's build of Patroni, and of etcd."""
+        """Return the versions that the programs report, including etcd and the user's own Patroni build."""
         spec = cluster.spec
         built = await printed_version("Patroni", spec, "patroni") if self.name in spec.bin else {}
         return {**await super().reported_versions(cluster), **built, **await etcd.etcd_version(spec)}

@@ -1,4 +1,4 @@
-"""The traits of Patroni."""
+"""Declares what the Patroni system supports, such as a DCS and standby clusters."""
 
 from __future__ import annotations
 

@@ -11,9 +11,9 @@ from outlast.systems.tuning import Knob, Timing
 
 
 def _timing(spec: ClusterSpec, ttl: int) -> Timing:
-    """Return the settings for a ttl, with the longest retry_timeout that it allows.
+    """Return the settings for a ttl, with the longest retry_timeout that the ttl allows.
 
-    That value tolerates the longest DCS outage, and does not slow down a failover.
+    That retry_timeout tolerates the longest DCS outage, and does not slow down a failover.
     """
     loop_wait = min(settings.timing(spec).loop_wait, ttl // 2)
     return (
@@ -24,9 +24,10 @@ def _timing(spec: ClusterSpec, ttl: int) -> Timing:
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return the longest stall of the primary that is always tolerated, and the longest that sometimes is.
+    """Return two limits, in seconds, on a stall of the primary.
 
-    The leader renews its key every loop_wait, and another node takes an expired key in its next HA cycle.
+    A stall below the first limit never causes a failover, and a stall above the second always does. The
+    leader renews its key every loop_wait, and another node takes an expired key in its next HA cycle.
     """
     timing = settings.timing(spec)
     return timing.ttl - timing.loop_wait, timing.ttl + timing.loop_wait

@@ -57,7 +57,7 @@ class UpgradablePatroni(PatroniCluster):
             await wait_until_ready(self, MOVE_TIMEOUT_S)
 
     async def convert(self, primary: str, install: PostgresInstall) -> None:
-        """Stop all nodes and make an upgraded copy of the primary's data; the original stays."""
+        """Stop all nodes, and run pg_upgrade to copy the primary's data. The original data is kept."""
         host = self.lab.hosts[primary]
         old, new = PostgresServer(host, postgres_of(self.spec)), PostgresServer(host, install)
         copy = host.folder / NEW_DATA
@@ -67,16 +67,17 @@ class UpgradablePatroni(PatroniCluster):
         folders = ("-b", str(old.install.bin_dir), "-d", "data", "-D", NEW_DATA)
         await new.utility("pg_upgrade", *folders, "-U", SUPERUSER, "-s", SOCKET_DIR, timeout_s=COPY_TIMEOUT_S)
         shutil.copy(old.data / "pg_hba.conf", copy)
-        # pg_upgrade resets the timeline to 1. The checkers would attribute writes on an older timeline to a
-        # second primary.
+        # pg_upgrade resets the timeline to 1, so restore the old timeline ID. Otherwise the checkers would
+        # attribute the writes on a lower timeline to a second primary.
         if histories := sorted(old.data.glob("pg_wal/*.history")):
             for history in histories:
                 shutil.copy(history, copy / "pg_wal")
             await new.utility(
                 "pg_resetwal", "-l", f"{histories[-1].stem:0<24}", NEW_DATA, timeout_s=MOVE_TIMEOUT_S
             )
-            # pg_resetwal leaves wal_level=minimal in the control file until the next start, and Patroni
-            # starts the server in recovery.
+            # Start the server once in single-user mode. pg_resetwal leaves wal_level=minimal in the control
+            # file until the next start, and Patroni would make that start in recovery, which needs a higher
+            # wal_level.
             await new.utility("postgres", "--single", "-D", NEW_DATA, "postgres", timeout_s=MOVE_TIMEOUT_S)
 
     async def make_subscriber(self, primary: str, install: PostgresInstall) -> str:
@@ -93,7 +94,8 @@ class UpgradablePatroni(PatroniCluster):
             raise ClusterError("cannot upgrade: no standby is eligible for promotion")
         node = min(able, key=synchronous.__contains__)
         (self.lab.folder / REPLICATING).touch()
-        # Patroni drops unknown slots, and the initial copy of each table uses a slot of its own.
+        # Protect logical slots from Patroni, which drops unknown slots. The subscription uses one slot, and
+        # the initial copy of each table uses another.
         await self._ignore_slots({"type": "logical"})
         await self._stop(node)
         await self._discard(node)
@@ -136,10 +138,10 @@ class UpgradablePatroni(PatroniCluster):
             await self.wait_until_streaming(node)
 
     async def resume_upgrade(self, primary: str) -> None:
-        """Start all nodes with the programs that the spec names. This is idempotent.
+        """Start all nodes with the PostgreSQL version in the spec, after an upgrade. This is idempotent.
 
-        A pg_upgrade copy, or a server that runs outside Patroni, is adopted if its major version matches, and
-        the other nodes then clone it. Otherwise it is discarded.
+        A pg_upgrade copy, or a server that runs outside Patroni, is adopted if it has that major version, and
+        the other nodes then clone it. Data of any other version is discarded.
         """
         major = str(postgres_of(self.spec).major)
         copy = self._file(primary, NEW_DATA)
@@ -236,6 +238,6 @@ class UpgradablePatroni(PatroniCluster):
 
 
 def _version(data: Path) -> str:
-    """Return the major version of a data directory, "" where there is none."""
+    """Return the major version of a data directory, or "" if it has no PG_VERSION file."""
     file = data / "PG_VERSION"
     return file.read_text().strip() if file.exists() else ""

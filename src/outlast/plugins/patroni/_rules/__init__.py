@@ -1,1 +1,1 @@
-"""The rules of a review for Patroni, its DCS and vip-manager."""
+"""Configuration review rules for Patroni, its DCS and vip-manager."""

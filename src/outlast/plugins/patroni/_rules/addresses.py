@@ -49,7 +49,7 @@ def _connect_example(bad: str) -> RuleExample:
     example=_connect_example("127.0.0.1:5432"),
 )
 def check_local_address(deployment: Deployment) -> Iterator[Problem]:
-    """That works only if all nodes are on one host."""
+    """Report a node that advertises a local address, which works only if all nodes share one host."""
     for address in _flawed(deployment, AddressFlaw.LOCAL):
         fix = _set(address.connect, f"{address.own_host}:{address.listen_port}") if address.own_host else None
         has_other_hosts = address.has_peers and bool(address.own_host or address.peer_hosts)
@@ -67,7 +67,10 @@ def check_local_address(deployment: Deployment) -> Iterator[Problem]:
     example=_connect_example("10.0.0.2:5432"),
 )
 def check_shared_address(deployment: Deployment) -> Iterator[Problem]:
-    """Two files with one name are left to duplicate-identity."""
+    """Report nodes that advertise the same address.
+
+    Two files with the same node name are left to the ``duplicate-identity`` rule.
+    """
     for address in _flawed(deployment, AddressFlaw.SHARED):
         fix = _set(address.connect, f"{address.own_host}:{address.written_port}")
         yield Problem(address.connect, {"other": address.twin.file if address.twin else ""}, fix)
@@ -90,7 +93,11 @@ def check_shared_address(deployment: Deployment) -> Iterator[Problem]:
     example=_connect_example("10.0.0.3:5433"),
 )
 def check_advertised_address(deployment: Deployment) -> Iterator[Problem]:
-    """Address translation can explain another host, and another port on a wildcard."""
+    """Report an advertised host or port that differs from the one on which the node listens.
+
+    The finding is uncertain where address translation could explain it: if the host differs, or if the port
+    differs and the node is not bound to the advertised host.
+    """
     for address in _flawed(deployment, AddressFlaw.OTHER_HOST):
         yield Problem(address.connect, {"listen": address.listen.text}, is_certain=False)
     for address in _flawed(deployment, AddressFlaw.OTHER_PORT):
@@ -101,7 +108,10 @@ def check_advertised_address(deployment: Deployment) -> Iterator[Problem]:
 
 @LISTEN_ADDRESS
 def check_listen_address(deployment: Deployment) -> Iterator[Problem]:
-    """With another port, a proxy on the same host may serve the advertised address."""
+    """Report a node that does not listen on the host that it advertises.
+
+    The finding is uncertain if the ports differ too, because a proxy may serve the advertised address.
+    """
     for address in _flawed(deployment, AddressFlaw.NOT_LISTENING):
         hosts = address.written_host
         if (
@@ -109,7 +119,8 @@ def check_listen_address(deployment: Deployment) -> Iterator[Problem]:
             and address.bound_host == "localhost"
             and deployment.configured("pgbouncer")
         ):
-            hosts += f",{address.listen_hosts}"  # PgBouncer may connect there
+            # PgBouncer may connect through the loopback address, so keep that address.
+            hosts += f",{address.listen_hosts}"
         fix = _set(address.listen, f"{hosts}:{address.listen_port}")
         is_direct = address.listen_port == address.written_port
         yield Problem(address.listen, {"host": address.written_host}, fix, is_direct)
@@ -118,10 +129,14 @@ def check_listen_address(deployment: Deployment) -> Iterator[Problem]:
 def _refused_own_login(
     deployment: Deployment, node: PatroniNode, login: tuple[str, str], socket_switch: str
 ) -> Iterator[Problem]:
-    """Patroni connects to localhost if PostgreSQL listens there, and otherwise to its first address."""
+    """Yield a problem if pg_hba refuses a connection from Patroni to its local PostgreSQL server.
+
+    Patroni uses the Unix socket if the setting named by ``socket_switch`` is on. Otherwise it connects to
+    localhost if PostgreSQL listens there, or else to the first listen address.
+    """
     listen = node.address.listen.text
     if not re.fullmatch(r"[\d.*,: ]+", listen):
-        return  # a name may be any address
+        return  # a host name could resolve to any address
     hosts = [deployment.addresses.machine(host) for host in listen.split(",")]
     origin = "localhost" if {"", "localhost"} & set(hosts) else hosts[0]
     if node.postgresql[socket_switch].value:
@@ -155,7 +170,7 @@ def _own_rule_example(bad: str, good: str) -> RuleExample:
     ),
 )
 def check_own_login(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni uses the Unix socket only with use_unix_socket."""
+    """Report pg_hba rules that refuse Patroni's superuser connection to its local server."""
     for node in deployment.patroni.nodes:
         login = (node.postgresql["database"].text or "postgres", user_name(node.local.login("superuser")))
         yield from _refused_own_login(deployment, node, login, "use_unix_socket")
@@ -175,7 +190,7 @@ def check_own_login(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_own_replication(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni uses the Unix socket only with use_unix_socket_repl."""
+    """Report pg_hba rules that refuse Patroni's replication connection to its local server."""
     for node in deployment.patroni.nodes:
         yield from _refused_own_login(deployment, node, node.logins["replication"], "use_unix_socket_repl")
 
@@ -198,7 +213,10 @@ def check_own_replication(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_allowlist(deployment: Deployment) -> Iterator[Problem]:
-    """allowlist_include_members does not apply to the requests of failsafe_mode."""
+    """Report a ``restapi.allowlist`` that omits another node.
+
+    ``allowlist_include_members`` is not enough with ``failsafe_mode``, whose requests it does not cover.
+    """
     nodes = deployment.patroni.nodes
     for node in nodes:
         api = node.local.settings.below("restapi")
@@ -209,7 +227,7 @@ def check_allowlist(deployment: Deployment) -> Iterator[Problem]:
                 ip_network(entry.text, strict=False) for entry in api.below("allowlist").entries.values()
             ]
         except ValueError:
-            continue  # a name may be any address
+            continue  # a host name could resolve to any address
         others = [other.host for other in nodes if other.name != node.name and is_address(other.host)]
         for host in others:
             if allowed and not any(ip_address(host) in network for network in allowed):

@@ -25,7 +25,7 @@ _QUORUM_SOURCE: Final = (
 
 
 def stated_endpoints(node: PatroniNode) -> list[DcsEndpoint]:
-    """Return the members that a node's file names. A proxy says nothing about the members behind it."""
+    """Return the DCS endpoints in a node's file, except a proxy, whose backend members are unknown."""
     endpoints = node.local.dcs_endpoints
     return [endpoint for endpoint in endpoints if endpoint.at and endpoint.at.path[-1] != "proxy"]
 
@@ -37,13 +37,16 @@ def _addresses(deployment: Deployment, node: PatroniNode) -> set[tuple[str, int 
 
 
 def _remote_hosts(deployment: Deployment) -> list[str]:
-    """Return the host of each member that any node names."""
+    """Return the host of each distinct DCS endpoint that the nodes list, except localhost."""
     addresses = {address for node in deployment.patroni.nodes for address in _addresses(deployment, node)}
     return [host for host, _ in addresses if host != "localhost"]
 
 
 def _with_remote_endpoints(deployment: Deployment) -> Iterator[tuple[PatroniNode, FileSetting]]:
-    """Yield the nodes that connect to the members themselves, and not through a local agent, with that setting."""
+    """Yield each node that connects to remote DCS members, with the setting that lists the members.
+
+    Nodes that use only localhost, or a Consul agent on a database host, are skipped.
+    """
     nodes = deployment.patroni.nodes
     for node in nodes:
         agents = {other.host for other in nodes} if node.local.dcs_kind == "consul" else set()
@@ -57,13 +60,16 @@ def _voter_lists(deployment: Deployment) -> list[VoterList]:
 
 
 def _weak_quorums(deployment: Deployment) -> Iterator[tuple[Problem, bool]]:
-    """Yield each list of voters that does not survive the loss of a host, and whether that host is a node."""
+    """Yield a problem for each voter list that loses its quorum when a single host fails.
+
+    Each problem is paired with whether such a host is also a database node.
+    """
     named = _remote_hosts(deployment)
     lists = _voter_lists(deployment)
     for voters in lists:
         hosts = [deployment.addresses.machine(host) for host in voters.hosts]
         yield from _weak_quorum(deployment, voters.at, hosts, is_complete=len(hosts) >= len(named))
-    # A placeholder may stand for any number of members.
+    # An empty host comes from a template placeholder, which may stand for any number of members.
     if not lists and "" not in named:
         for node, at in _with_remote_endpoints(deployment):
             yield from _weak_quorum(deployment, at, named, is_complete=node.local.dcs_kind == "raft")
@@ -73,12 +79,13 @@ def _weak_quorum(
     deployment: Deployment, at: FileSetting, hosts: Sequence[str], *, is_complete: bool
 ) -> Iterator[tuple[Problem, bool]]:
     spare = (len(hosts) - 1) // 2
-    # Members whose host is not known are taken to have one each.
+    # A member whose host is unknown is assumed to run on a separate host.
     vital = sorted(host for host, count in Counter(hosts).items() if (count if host else 1) > spare)
     if not vital:
         return
     nodes = [node.name for node in deployment.patroni.nodes if node.host and node.host in vital]
-    # A lone member on a host of its own is a trade-off, because failsafe_mode keeps the primary up without it.
+    # A single member on a dedicated host is a trade-off rather than a certain error, because failsafe_mode
+    # keeps the primary up while that member is down.
     is_certain = is_complete and "localhost" not in vital and (bool(nodes) or len(hosts) > 1)
     words = {"members": plural(len(hosts), "member"), "host": " or ".join(nodes or vital) or "one host"}
     yield Problem(at, words, is_certain=is_certain), bool(nodes)
@@ -97,7 +104,7 @@ def _weak_quorum(
     compares_files=True,
 )
 def check_kind(deployment: Deployment) -> Iterator[Problem]:
-    """Even the two sections for etcd do not see each other's keys."""
+    """Report nodes that use different kinds of DCS. Even ``etcd`` and ``etcd3`` have separate keys."""
     configs = (node.local for node in deployment.patroni.nodes if node.local.dcs_kind)
     yield from differing([replace(local.settings[local.dcs_kind], value=local.dcs_kind) for local in configs])
 
@@ -122,7 +129,7 @@ def check_kind(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_quorum_without_node(deployment: Deployment) -> Iterator[Problem]:
-    """The DCS is needed most when a database host has failed."""
+    """Report a DCS that loses its quorum when a database host fails, just when a failover needs it."""
     yield from (problem for problem, is_node in _weak_quorums(deployment) if is_node)
 
 
@@ -149,7 +156,7 @@ def check_quorum_without_node(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_quorum(deployment: Deployment) -> Iterator[Problem]:
-    """The DCS must survive the loss of any of its own hosts."""
+    """Report a DCS that loses its quorum when a single host fails that is not a database host."""
     yield from (problem for problem, is_node in _weak_quorums(deployment) if not is_node)
 
 
@@ -164,7 +171,10 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="patroni", files="db3.yml", bad="  hosts: 10.0.0.1:2379", good=ALL_ENDPOINTS),
 )
 def check_several_endpoints(deployment: Deployment) -> Iterator[Problem]:
-    """A DCS with one member has its own rule."""
+    """Report a node that lists only one of several DCS members.
+
+    The quorum rules report a DCS that has only one member.
+    """
     members = max(
         [len(_remote_hosts(deployment)), *(len(voters.hosts) for voters in _voter_lists(deployment))]
     )
@@ -189,7 +199,10 @@ def check_several_endpoints(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_shared_endpoints(deployment: Deployment) -> Iterator[Problem]:
-    """A node with one endpoint may just use its nearest member."""
+    """Report a node that shares no DCS endpoint with the other nodes.
+
+    A node with a single endpoint is exempt, because it may just use the nearest member.
+    """
     listed = {node: _addresses(deployment, node) for node in deployment.patroni.nodes}
     for node, own in listed.items():
         others = {
@@ -213,7 +226,10 @@ def check_shared_endpoints(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_client_port(deployment: Deployment) -> Iterator[Problem]:
-    """With Raft, the nodes are the members themselves."""
+    """Report a DCS endpoint with a peer port instead of a client port.
+
+    Patroni's built-in Raft is exempt, because there the nodes themselves are the peers.
+    """
     for node in deployment.patroni.nodes:
         if node.local.dcs_kind != "raft":
             yield from (
@@ -242,7 +258,10 @@ def check_client_port(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_consul_bootstrap(deployment: Deployment) -> Iterator[Problem]:
-    """One server may start the cluster, if the others just join it."""
+    """Report Consul servers that can elect themselves, if several servers can bootstrap a cluster.
+
+    A single bootstrapping server is fine if the other servers only join it.
+    """
     servers = [agent for agent in deployment.stores.consul_agents if agent.votes]
     if sum(bool(agent.self_election or agent.settings["bootstrap_expect"]) for agent in servers) > 1:
         yield from (Problem(agent.self_election) for agent in servers if agent.self_election)

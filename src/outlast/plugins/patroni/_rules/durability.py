@@ -38,7 +38,10 @@ def _mode_example(bad: str, good: str) -> RuleExample:
 
 
 def _is_meant_to_be_asynchronous(dynamic: PatroniDynamicConfig) -> bool:
-    """Other rules report a mode that Patroni does not know. A standby cluster has no commits of its own."""
+    """Return whether ``synchronous_mode`` is unset or explicitly off, outside a standby cluster.
+
+    Another rule reports an invalid mode. A standby cluster is exempt because it accepts no writes.
+    """
     mode = dynamic.stated["synchronous_mode"]
     return (not mode.text or parse_bool(mode.value) is False) and not dynamic.is_standby_cluster
 
@@ -67,7 +70,7 @@ def _has_spare_standby(deployment: Deployment) -> bool:
     is_trade_off=True,
 )
 def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
-    """This is Patroni's default."""
+    """Report asynchronous replication, which is Patroni's default."""
     words = {"strict": ", and synchronous_mode_strict to true"} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
         if _is_meant_to_be_asynchronous(dynamic):
@@ -91,7 +94,7 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_sync_value(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni logs nothing about it."""
+    """Report an invalid ``synchronous_mode``, which Patroni silently treats as off."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         mode = dynamic.settings["synchronous_mode"]
         is_word = re.fullmatch(r"[\w -]+", mode.text) and not ANY_PLACEHOLDER.search(mode.text)
@@ -116,7 +119,7 @@ def check_sync_value(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_strict_alone(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni reads it only in synchronous mode."""
+    """Report ``synchronous_mode_strict`` without ``synchronous_mode``, where it has no effect."""
     words = {"strict": ""} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_strict and _is_meant_to_be_asynchronous(dynamic):
@@ -139,7 +142,10 @@ def check_strict_alone(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_strict(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni then clears synchronous_standby_names."""
+    """Report synchronous mode that is not strict.
+
+    When no standby is available, Patroni then clears ``synchronous_standby_names``.
+    """
     words = {"first": ""} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_synchronous and not dynamic.is_strict:
@@ -164,7 +170,7 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_quorum(deployment: Deployment) -> Iterator[Problem]:
-    """The drills that it names show how."""
+    """Report quorum commit. The drills that the rule names show how it can lose writes."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_quorum:
             yield Problem(dynamic.settings["synchronous_mode"])
@@ -186,7 +192,10 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_own_sync_names(deployment: Deployment) -> Iterator[Problem]:
-    """Outside synchronous mode, every standby enters the leader race."""
+    """Report ``synchronous_standby_names`` that is set without ``synchronous_mode``.
+
+    Outside synchronous mode, asynchronous standbys also enter the leader race.
+    """
     for node in deployment.patroni.nodes:
         names = node.parameters["synchronous_standby_names"]
         if names.text and not node.dynamic.is_synchronous and not node.dynamic.is_standby_cluster:
@@ -194,7 +203,10 @@ def check_own_sync_names(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _synchronous_nodes(deployment: Deployment) -> Iterator[tuple[PatroniNode, int]]:
-    """If all nodes are known, yield each in synchronous mode with the number of possible synchronous standbys."""
+    """Yield each node in synchronous mode, with the number of standbys that can be synchronous.
+
+    Nothing is yielded unless the cluster has several nodes and the files of all of them are known.
+    """
     nodes = deployment.patroni.nodes
     standbys = sum(not node.local.barring_tag("sync") for node in nodes) - 1
     if deployment.node_count == len(nodes) > 1:
@@ -213,7 +225,10 @@ def _synchronous_nodes(deployment: Deployment) -> Iterator[tuple[PatroniNode, in
     example=dynamic_example("    synchronous_node_count: 3", "    synchronous_node_count: 2"),
 )
 def check_sync_count(deployment: Deployment) -> Iterator[Problem]:
-    """Even in strict mode, Patroni insists on only one standby."""
+    """Report a ``synchronous_node_count`` above the number of standbys that can be synchronous.
+
+    Patroni lowers the count to match. Even strict mode requires only one standby.
+    """
     for node, standbys in _synchronous_nodes(deployment):
         if node.dynamic.synchronous_node_count > max(standbys, 1):
             yield Problem(node.dynamic.settings["synchronous_node_count"], {"standbys": max(standbys, 0)})
@@ -221,7 +236,10 @@ def check_sync_count(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_SPARE_SYNC_STANDBY
 def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
-    """Strict mode with one standby may be a deliberate choice of durability over availability."""
+    """Report strict mode with only one standby that can be synchronous.
+
+    The finding is uncertain, because the user may have chosen durability over availability.
+    """
     for node, standbys in _synchronous_nodes(deployment):
         if standbys == 1 and node.dynamic.is_strict:
             yield Problem(node.dynamic.settings["synchronous_mode_strict"], is_certain=False)
@@ -241,7 +259,7 @@ def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
-    """These directories are in memory, or are cleaned at boot."""
+    """Report a ``data_dir`` in a directory that is usually kept in memory or emptied at boot."""
     for node in deployment.patroni.nodes:
         if _VOLATILE.fullmatch(node.postgresql["data_dir"].text):
             yield Problem(node.postgresql["data_dir"])

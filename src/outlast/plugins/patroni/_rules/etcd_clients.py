@@ -16,7 +16,10 @@ from outlast.plugins.postgres.importers.draft import host_and_port
 
 
 def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpoint, list[EtcdMember]]]:
-    """Yield each of the nodes' endpoints with the members on its host, if any is among the files."""
+    """Yield each node, each of its etcd endpoints, and the etcd members on that endpoint's host.
+
+    An endpoint is skipped if the reviewed files configure no member on its host.
+    """
     machine = deployment.addresses.machine
     on_host: dict[str, list[EtcdMember]] = {}
     for member in deployment.stores.etcd_members:
@@ -30,7 +33,10 @@ def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpo
 
 
 def _client_urls(members: list[EtcdMember]) -> list[str]:
-    """Return where some members listen for clients, or nothing unless each of them states that."""
+    """Return the URLs on which the members listen for clients.
+
+    The result is empty unless every member sets ``listen-client-urls`` to a literal value.
+    """
     if not all(member.states_literally("listen-client-urls") for member in members):
         return []
     options = ("listen-client-urls", "listen-client-http-urls")
@@ -39,7 +45,7 @@ def _client_urls(members: list[EtcdMember]) -> list[str]:
 
 @ETCD_LISTEN
 def check_client_address(deployment: Deployment) -> Iterator[Problem]:
-    """A member must listen on the address at which Patroni connects to it."""
+    """Report an etcd member that does not listen on the address to which Patroni connects."""
     for _, endpoint, members in _connections(deployment):
         for member in members:
             yield from unreachable(deployment, member, "listen-client-urls", endpoint.host)
@@ -58,7 +64,7 @@ def check_client_address(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_port(deployment: Deployment) -> Iterator[Problem]:
-    """Several members may share a host, each with its own port."""
+    """Report an endpoint whose port matches none of the etcd members on its host."""
     for _, endpoint, members in _connections(deployment):
         ports = {host_and_port(url)[1] for url in _client_urls(members)}
         if ports and endpoint.port not in {None, *ports}:
@@ -82,7 +88,7 @@ def check_port(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_protocol(deployment: Deployment) -> Iterator[Problem]:
-    """A listener speaks only the scheme of its URL."""
+    """Report an endpoint whose scheme, http or https, matches no client URL of etcd on that host."""
     for node, endpoint, members in _connections(deployment):
         schemes = {url.partition("://")[0] for url in _client_urls(members)}
         is_url = endpoint.at.path[-1] == "url"
@@ -108,7 +114,10 @@ def check_protocol(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="patroni", files="db*.yml", bad="etcd:", good="etcd3:"),
 )
 def check_v2(deployment: Deployment) -> Iterator[Problem]:
-    """A lab turns the API on for loose files, so only the user's own setting counts."""
+    """Report nodes that use etcd's v2 API although a member's configuration leaves that API off.
+
+    Only the user's files count. A lab built from loose files enables the API itself, which is ignored.
+    """
     if any(_lacks_v2(member) for member in deployment.stores.etcd_members):
         for node in deployment.patroni.nodes:
             if node.local.dcs_kind == "etcd":

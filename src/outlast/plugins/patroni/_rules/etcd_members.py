@@ -39,7 +39,7 @@ def _founders(deployment: Deployment) -> list[EtcdMember]:
 
 
 def _is_running(deployment: Deployment) -> bool:
-    """Return whether the members were collected from running hosts, where the initial options are history."""
+    """Return whether the files come from running hosts, where etcd ignores its ``initial-*`` options."""
     return deployment.stack.observed is not None
 
 
@@ -55,7 +55,10 @@ def _switched_off(member: EtcdMember, option: str, *, is_certain: bool = True) -
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """etcd has another YAML parser than Outlast, which accepts more tags and values."""
+    """Report an etcd configuration file that cannot be parsed.
+
+    The finding can be uncertain, because etcd's YAML parser accepts more tags and values than Outlast's.
+    """
     for member in deployment.stores.etcd_members:
         if error := member.failure:
             at = replace(member.options.root, line=error.line, is_certain=member.is_refused)
@@ -64,7 +67,10 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
 
 @MISSPELT_KEY
 def check_spelling(deployment: Deployment) -> Iterator[Problem]:
-    """etcd skips an unknown variable or key, but a script may use it."""
+    """Report a variable or key that looks like a misspelt etcd option.
+
+    etcd ignores an unknown name. The finding is uncertain, because a script may use the name.
+    """
     known = [*_VITAL_OPTIONS, *map(variable_name, _VITAL_OPTIONS)]
     for member in deployment.stores.etcd_members:
         written = {at.key: at for at in member.options.entries.values() if not at.key.startswith("-")}
@@ -73,7 +79,7 @@ def check_spelling(deployment: Deployment) -> Iterator[Problem]:
 
 @DUPLICATE_IDENTITY
 def check_names_differ(deployment: Deployment) -> Iterator[Problem]:
-    """A member that replaced another may have its name."""
+    """Report founding members with the same name. A member that joined later may reuse a name."""
     yield from repeated(member["name"] for member in _founders(deployment) if member["name"].file)
 
 
@@ -93,7 +99,10 @@ def check_names_differ(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_flag_conflicts(deployment: Deployment) -> Iterator[Problem]:
-    """Units that were written for etcd 3.3 often pass a variable on as a flag."""
+    """Report an option that is set both as a variable and as a flag, which etcd 3.4 and later refuse.
+
+    systemd units that were written for etcd 3.3 often pass a variable on as a flag.
+    """
     for member in deployment.stores.etcd_members:
         if not (member.version and is_older(member.version, "3.4")):
             yield from map(Problem, member.shadowed)
@@ -110,7 +119,7 @@ def check_flag_conflicts(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_NAME=e4", "ETCD_NAME=e3"),
 )
 def check_name(deployment: Deployment) -> Iterator[Problem]:
-    """A member finds its own URLs by its name."""
+    """Report a member whose name is missing from ``initial-cluster``, where it looks up its own URLs."""
     for member in deployment.stores.etcd_members:
         if member.peers and member.states_literally("name") and not member.own_peer_urls:
             yield Problem(member["name"], is_certain=member.has_literal_peers and not _is_running(deployment))
@@ -132,9 +141,14 @@ ETCD_LISTEN: Final = ReviewRule(
 
 
 def unreachable(deployment: Deployment, member: EtcdMember, option: str, address: str) -> Iterator[Problem]:
-    """Yield an option whose URLs exclude an address. Address translation can explain any but a local one."""
+    """Yield a problem if the URLs in a member's ``option`` do not cover ``address``.
+
+    The finding is uncertain unless the member listens only on localhost, because address translation could
+    explain any other mismatch.
+    """
     addresses, at = deployment.addresses, member[option]
-    # A loose file may get the missing option from a unit that is not among the files.
+    # An unset option is checked only if the files are grouped by host. Otherwise a systemd unit that is not
+    # among the files may set the option.
     is_known = bool(at) or (deployment.stack.is_by_host and at.is_certain and option in DEFAULTS)
     host = addresses.machine(address)
     if is_known and addresses.excludes(member.value(option), host):
@@ -144,7 +158,7 @@ def unreachable(deployment: Deployment, member: EtcdMember, option: str, address
 
 @ETCD_LISTEN
 def check_peer_address(deployment: Deployment) -> Iterator[Problem]:
-    """A member must listen on, and advertise, the address that it has in the initial cluster."""
+    """Report a member that does not listen on, or advertise, its address in ``initial-cluster``."""
     for member in deployment.stores.etcd_members:
         if len(member.peers) > 1 and member.own_peer_urls:
             for option in ("listen-peer-urls", "initial-advertise-peer-urls", "advertise-client-urls"):
@@ -165,7 +179,11 @@ def check_peer_address(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_peer_url(deployment: Deployment) -> Iterator[Problem]:
-    """The port for listening may be forwarded, and only a founder compares the URL that it advertises."""
+    """Report a peer URL whose scheme or port differs from the member's entry in ``initial-cluster``.
+
+    The finding is certain only for the advertised URL of a founding member, which etcd compares at its first
+    start. The listening port may be forwarded.
+    """
     for member in deployment.stores.etcd_members:
         listed = set(map(_scheme_and_port, member.own_peer_urls)) if member.has_literal_peers else set()
         is_compared = not member.joined_later and not _is_running(deployment)
@@ -192,7 +210,11 @@ def _scheme_and_port(url: str) -> tuple[str, int | None]:
     compares_files=True,
 )
 def check_founders_agree(deployment: Deployment) -> Iterator[Problem]:
-    """Once a member was added or replaced, the cluster has run, and the founders' lists may be out of date."""
+    """Report founding members whose ``initial-cluster`` or cluster token differs.
+
+    If a member was added or replaced, the cluster has already formed, and the lists may just be out of date.
+    The finding is then uncertain or omitted.
+    """
     members, founders = deployment.stores.etcd_members, _founders(deployment)
     has_run = _is_running(deployment) or any(member.joined_later for member in members)
     token = "initial-cluster-token"
@@ -210,7 +232,11 @@ def _peer_urls(member: EtcdMember) -> list[str]:
 
 
 def _shows_replacement(members: list[EtcdMember]) -> bool:
-    """Return whether some lists name a member that is gone, since another list accounts for all that have files."""
+    """Return whether the ``initial-cluster`` lists suggest that a member has been replaced.
+
+    That is so if one list names exactly the given members, and another list names a further member with
+    different URLs.
+    """
     names = {member["name"].text for member in members}
     current = next((member for member in members if member.peers.keys() == names), None)
     return current is not None and any(
@@ -237,7 +263,7 @@ def _timing_setting(member: EtcdMember) -> FileSetting:
     ),
 )
 def check_timing(deployment: Deployment) -> Iterator[Problem]:
-    """Both are in milliseconds."""
+    """Report an election timeout below five heartbeat intervals or above 50 s, which etcd refuses."""
     for member in deployment.stores.etcd_members:
         heartbeat_ms, election_ms = (
             member.milliseconds("heartbeat-interval"),
@@ -261,7 +287,7 @@ def check_timing(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_ELECTION_TIMEOUT=15000", "ETCD_ELECTION_TIMEOUT=2500"),
 )
 def check_election_time(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni's default retry_timeout is 10 s."""
+    """Report an election timeout of 10 s or more, which is Patroni's default ``retry_timeout``."""
     for member in deployment.stores.etcd_members:
         if (member.milliseconds("election-timeout") or 0) >= _SLOW_ELECTION_MS:
             yield Problem(member["election-timeout"])
@@ -278,7 +304,11 @@ def check_election_time(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_FORCE_NEW_CLUSTER=true", "ETCD_FORCE_NEW_CLUSTER=false"),
 )
 def check_force_new(deployment: Deployment) -> Iterator[Problem]:
-    """After a recovery, the member's own list names only itself, so any other sign of further members counts."""
+    """Report a member on which ``force-new-cluster`` is still on.
+
+    The finding is certain if any file shows that etcd has several members. The member's own
+    ``initial-cluster`` is not enough, because after a recovery it names only that member.
+    """
     members = deployment.stores.etcd_members
     nodes = [node for node in deployment.patroni.nodes if node.local.dcs_kind in ("etcd", "etcd3")]
     sizes = [
@@ -303,7 +333,7 @@ def check_force_new(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_UNSAFE_NO_FSYNC=true", "ETCD_UNSAFE_NO_FSYNC=false"),
 )
 def check_fsync(deployment: Deployment) -> Iterator[Problem]:
-    """The option is meant for tests."""
+    """Report ``unsafe-no-fsync``, which is meant only for tests."""
     for member in deployment.stores.etcd_members:
         if member.is_on("unsafe-no-fsync"):
             yield _switched_off(member, "unsafe-no-fsync")
@@ -321,7 +351,7 @@ def check_fsync(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_QUOTA_BACKEND_BYTES=16777216", "ETCD_QUOTA_BACKEND_BYTES=2147483648"),
 )
 def check_quota(deployment: Deployment) -> Iterator[Problem]:
-    """Zero means the default, and a negative value means no quota."""
+    """Report a quota below 100 MB. Zero means the default, and a negative value means no quota."""
     for member in deployment.stores.etcd_members:
         if 0 < member["quota-backend-bytes"].number(0) < _SMALL_QUOTA_BYTES:
             yield Problem(member["quota-backend-bytes"])
@@ -338,7 +368,10 @@ def check_quota(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_DATA_DIR=/tmp/etcd", "ETCD_DATA_DIR=/var/lib/etcd"),
 )
 def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
-    """A member without its data must be removed and added again."""
+    """Report a data or WAL directory that a reboot may empty.
+
+    A member that has lost its data must be removed from the cluster and added again.
+    """
     for member in deployment.stores.etcd_members:
         yield from (
             Problem(member[option]) for option in ("data-dir", "wal-dir") if is_volatile(member[option].text)
@@ -363,7 +396,10 @@ def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_compaction(deployment: Deployment) -> Iterator[Problem]:
-    """The v2 API keeps no history. A job of the user's may compact instead."""
+    """Report a voting member without auto-compaction, if Patroni uses the v3 API.
+
+    The v2 API keeps no old revisions. The user may run a compaction job instead, which the files do not show.
+    """
     if any(local.dcs_kind == "etcd3" for local in deployment.patroni.configs):
         for member in deployment.stores.etcd_members:
             retention = member["auto-compaction-retention"]

@@ -7,18 +7,18 @@ from typing import Final
 from outlast.plugins._deployment.review.rule import RuleExample
 
 ASYNCHRONOUS: Final = ("db*.yml", "    synchronous_mode: true\n    synchronous_mode_strict: true\n", "")
-"""A change that turns synchronous mode off."""
+"""An edit for ``RuleExample.given`` that turns synchronous mode off."""
 
 
 def dynamic_example(bad: str, good: str, *given: tuple[str, str, str]) -> RuleExample:
-    """Return lines that every node has in ``bootstrap.dcs``."""
+    """Return a rule example that puts the ``bad`` or ``good`` lines in every node's ``bootstrap.dcs``."""
     return RuleExample(
         cluster="patroni", files="db*.yml", bad=bad, good=good, replaces="    ttl: 30", given=given
     )
 
 
 def node_example(bad: str, good: str, *given: tuple[str, str, str]) -> RuleExample:
-    """Return lines that one node has in its section ``postgresql``."""
+    """Return a rule example that puts the ``bad`` or ``good`` lines in db3's ``postgresql`` section."""
     room = ("db3.yml", "  authentication:", "  # example\n  authentication:")
     return RuleExample(
         cluster="patroni", files="db3.yml", bad=bad, good=good, replaces="  # example", given=(room, *given)
@@ -26,7 +26,7 @@ def node_example(bad: str, good: str, *given: tuple[str, str, str]) -> RuleExamp
 
 
 def by_host_example(version: str, *, bad: str, good: str, replaces: str = "") -> RuleExample:
-    """Return lines that every node has, in a cluster whose release of Patroni is known."""
+    """Return a rule example that edits every node's file, in a cluster that runs Patroni ``version``."""
     versions = "\n".join(f"db{number} patroni: patroni {version}" for number in (1, 2, 3))
     return RuleExample(
         cluster="by host",

@@ -34,7 +34,7 @@ from outlast.plugins.patroni._rules.examples import (
     example=dynamic_example("    pause: true", "    pause: false"),
 )
 def check_pause(deployment: Deployment) -> Iterator[Problem]:
-    """No standby enters the leader race."""
+    """Report a paused cluster, in which no standby enters the leader race."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_paused:
             yield Problem(dynamic.settings["pause"], fix=dynamic.settings["pause"].set_to(False))
@@ -52,7 +52,7 @@ def check_pause(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    standby_cluster:\n      host: 10.1.0.1", "    ttl: 30"),
 )
 def check_standby_cluster(deployment: Deployment) -> Iterator[Problem]:
-    """Its leader is a standby."""
+    """Report a standby cluster, whose leader is itself a standby and accepts no writes."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_standby_cluster:
             yield Problem(dynamic.settings["standby_cluster"])
@@ -73,7 +73,7 @@ def check_standby_cluster(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_failsafe(deployment: Deployment) -> Iterator[Problem]:
-    """A release that lacks the mode gets no such advice."""
+    """Report that ``failsafe_mode`` is off, unless the Patroni release is too old to support it."""
     mode = next(setting for setting in DYNAMIC_SETTINGS if setting.key == "failsafe_mode")
     for dynamic in deployment.patroni.reviewed_dynamics:
         if not dynamic.has_failsafe and (not dynamic.version or mode.is_known_to(dynamic.version)):
@@ -81,7 +81,10 @@ def check_failsafe(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _barring_tags(node: PatroniNode) -> list[FileSetting]:
-    """Return the tags that keep a node from being promoted. In synchronous mode, it must first be synchronous."""
+    """Return the tags that prevent a node's promotion.
+
+    In synchronous mode only a synchronous standby is promoted, so a tag such as ``nosync`` counts too.
+    """
     tags = [node.local.barring_tag("failover")]
     if node.dynamic.is_synchronous:
         tags.append(node.local.barring_tag("sync"))
@@ -100,7 +103,10 @@ def _cleared(tag: FileSetting) -> Edit:
 
 @NO_CANDIDATE
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
-    """Two nodes must be free of such tags. A delayed standby is meant to have them."""
+    """Report the tags that prevent promotion, if fewer than two nodes can be the primary.
+
+    No fix is offered for a delayed standby, which is meant to have such tags.
+    """
     nodes = deployment.patroni.nodes
     if _has_candidates(deployment):
         return
@@ -113,7 +119,7 @@ def check_candidates(deployment: Deployment) -> Iterator[Problem]:
 
 @NEVER_PROMOTED
 def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
-    """Enough other nodes can be promoted."""
+    """Report the tags that prevent a node's promotion, if at least two other nodes can be the primary."""
     if _has_candidates(deployment):
         for node in deployment.patroni.nodes:
             yield from map(Problem, _barring_tags(node))
@@ -132,7 +138,10 @@ def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_quoted_tags(deployment: Deployment) -> Iterator[Problem]:
-    """Unlike other switches, these are not parsed."""
+    """Report a ``nofailover`` or ``nosync`` tag with a quoted false value.
+
+    Patroni does not parse these two tags as booleans, so any non-empty string counts as true.
+    """
     for local in deployment.patroni.configs:
         for tag in (local.settings["tags.nofailover"], local.settings["tags.nosync"]):
             if isinstance(tag.value, str) and parse_bool(tag.value) is False:
@@ -150,7 +159,7 @@ def check_quoted_tags(deployment: Deployment) -> Iterator[Problem]:
     example=node_example("  pre_promote: /bin/false", "  pre_promote: /usr/local/bin/fence"),
 )
 def check_pre_promote(deployment: Deployment) -> Iterator[Problem]:
-    """A promotion needs the exit code 0."""
+    """Report a ``pre_promote`` command such as /bin/false. A promotion requires exit code 0."""
     for node in deployment.patroni.nodes:
         if node.may_lead and re.fullmatch(r"\S*/false", node.postgresql["pre_promote"].text):
             yield Problem(node.postgresql["pre_promote"])
@@ -172,7 +181,10 @@ def check_pre_promote(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_delay(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni compares the WAL that standbys have received, so the delay does not exclude a node."""
+    """Report a delayed standby that can be promoted.
+
+    Patroni ranks standbys by the WAL that they have received, so delayed replay does not exclude a node.
+    """
     for node in deployment.patroni.nodes:
         delay = node.postgresql["recovery_conf.recovery_min_apply_delay"]
         if node.may_lead and re.match("[1-9]", delay.text):
@@ -190,7 +202,7 @@ def check_delay(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="patroni", files="db3.yml", bad="  nostream: true", good="  nostream: false"),
 )
 def check_nostream(deployment: Deployment) -> Iterator[Problem]:
-    """Such a node follows no other."""
+    """Report a node with the ``nostream`` tag, which does not use streaming replication."""
     for node in deployment.patroni.nodes:
         if not node.local.streams:
             yield Problem(node.local.settings["tags.nostream"])
@@ -210,7 +222,10 @@ def check_nostream(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_cascade(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni ignores a tag that names the node itself."""
+    """Report a promotable node with a ``replicatefrom`` tag in synchronous mode.
+
+    Patroni ignores the tag if it names the node itself.
+    """
     for node in deployment.patroni.nodes:
         upstream = node.local.settings["tags.replicatefrom"]
         if upstream.value and upstream.text != node.name and node.dynamic.is_synchronous and node.may_lead:
@@ -233,7 +248,10 @@ def check_cascade(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_stop_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni ignores the timeout with asynchronous replication."""
+    """Report logical slots without an effective ``primary_stop_timeout``.
+
+    Patroni ignores that timeout outside synchronous mode.
+    """
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.has_logical_slots and not (dynamic.is_synchronous and dynamic.primary_stop_timeout_s > 0):
             yield Problem(dynamic.settings["slots"])

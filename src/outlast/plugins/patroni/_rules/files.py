@@ -1,4 +1,4 @@
-"""Rules for Patroni's files as such: their syntax, their variables, and what the user's release makes of them."""
+"""Rules for the syntax and required keys of Patroni's files, and for settings that a release ignores."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _sources(deployment: Deployment) -> Iterator[tuple[Source, str]]:
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni does not start with a file that PyYAML rejects."""
+    """Report a file with invalid YAML. Patroni does not start if PyYAML rejects its file."""
     for source, kind in _sources(deployment):
         try:
             read_yaml(source, kind)
@@ -59,12 +59,12 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    ttl: 30\n    ttl: 40", "    ttl: 40"),
 )
 def check_repeated_keys(deployment: Deployment) -> Iterator[Problem]:
-    """PyYAML keeps the last of them without an error."""
+    """Report a key that appears twice in a section. PyYAML silently keeps the last value."""
     for source, kind in _sources(deployment):
         try:
             yield from map(Problem, read_yaml(source, kind).repeated)
         except ConfigError:
-            continue  # the rule syntax reports it
+            continue  # check_syntax reports the error
 
 
 @ReviewRule(
@@ -81,7 +81,11 @@ def check_repeated_keys(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
-    """These settings have no default. Variables may supply them, unless the other nodes show that files do."""
+    """Report a missing setting that has no default.
+
+    An environment variable may supply the setting. The finding is therefore certain only for a ``postgresql``
+    key, and only if at least two other nodes exist and all have every required key.
+    """
     configs = deployment.patroni.configs
     complete = [local for local in configs if all(local.settings[key] for key in _REQUIRED)]
     are_in_files = len(complete) > 1 and len(complete) == len(configs) - 1
@@ -108,7 +112,10 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_bin_dir(deployment: Deployment) -> Iterator[Problem]:
-    """A directory such as /opt/postgres may well hold the programs, so that name counts only below bin."""
+    """Report a ``bin_dir`` that names a program instead of a directory.
+
+    The name ``postgres`` counts only inside a ``bin`` directory, because /opt/postgres may be a directory.
+    """
     for local in deployment.patroni.configs:
         at = local.settings["postgresql.bin_dir"]
         directory, program = posixpath.split(at.text.rstrip("/"))
@@ -131,14 +138,17 @@ def check_bin_dir(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_variables(deployment: Deployment) -> Iterator[Problem]:
-    """Among loose files, it is not known which node has which variable."""
+    """Report a file whose settings PATRONI_* variables may override.
+
+    Unless the files are grouped by host, it is unknown which node has which variable.
+    """
     for local in deployment.patroni.configs:
         if not all(setting.is_certain for setting in local.stated.entries.values()):
             yield Problem(replace(local.stated.root, value=None))
 
 
 def _ignored(deployment: Deployment) -> Iterator[IgnoredSetting]:
-    """Yield the settings that a node's release ignores, unless their older spelling is there too."""
+    """Yield the settings that a node's Patroni release ignores, unless their older name is also set."""
     cluster = deployment.patroni
     dynamic = [(config.settings, config.ignored) for config in cluster.reviewed_dynamics]
     local = [(config.settings, config.ignored) for config in cluster.configs]
@@ -166,7 +176,7 @@ def _ignored_problem(ignored: IgnoredSetting, name: str, step: str, fix: Edit | 
     ),
 )
 def check_newer_spellings(deployment: Deployment) -> Iterator[Problem]:
-    """An older release has an equivalent of these."""
+    """Report an ignored setting that has an equivalent name or value in the user's older release."""
     for ignored in _ignored(deployment):
         setting, at = ignored.setting, ignored.at
         if setting.older_key:
@@ -191,7 +201,7 @@ def check_newer_spellings(deployment: Deployment) -> Iterator[Problem]:
     example=by_host_example("3.1.2", bad="tags:\n  failover_priority: 0", good="tags:\n  nofailover: false"),
 )
 def check_unknown_to_release(deployment: Deployment) -> Iterator[Problem]:
-    """These have no equivalent."""
+    """Report a setting that the user's Patroni release ignores and has no equivalent for."""
     for ignored in _ignored(deployment):
         setting = ignored.setting
         if setting.removed_in:
@@ -218,7 +228,7 @@ def check_unknown_to_release(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_leader_key_renewal(deployment: Deployment) -> Iterator[Problem]:
-    """Later releases renew the key in a transaction."""
+    """Report a Patroni older than 3.0.3 with etcd3. Later releases renew the key in a transaction."""
     for local in deployment.patroni.configs:
         if local.dcs_kind == "etcd3" and local.version and is_older(local.version, "3.0.3"):
             yield Problem(local.settings["etcd3"], {"version": local.version})

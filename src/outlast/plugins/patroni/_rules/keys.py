@@ -1,6 +1,7 @@
-"""Finds the keys that Patroni ignores, and where they belong.
+"""Rules for keys that Patroni ignores because they are unknown, misspelt or in the wrong section.
 
-Patroni's own validator opens sockets, accepts unknown keys and lacks many valid ones, so keys.yaml lists them.
+The valid keys are listed in keys.yaml. Patroni's own validator is unsuitable: it opens sockets, accepts
+unknown keys and lacks many valid keys.
 """
 
 from __future__ import annotations
@@ -32,20 +33,25 @@ from outlast.plugins.patroni._rules.examples import (
 
 _DYNAMIC: Final = "bootstrap.dcs"
 _HAVE_METHODS: Final = ("bootstrap", "postgresql", f"{_DYNAMIC}.postgresql")
-"""The sections that also hold the user's own methods of creating a node."""
+"""The sections that may also hold user-defined methods for bootstrapping or cloning a node."""
 _STORES: Final = ("consul", "etcd", "etcd3", "raft", "zookeeper")
 _UNMISTAKABLE: Final = ("", "bootstrap", "tags")
-"""The top-level sections whose keys can mean nothing else, so they belong there even if a file lacks the section."""
+"""The sections whose keys are unambiguous; "" is the top level of the file.
+
+A stray key can be assigned to such a section even if the file lacks the section.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class _StrayKey:
-    """A key that Patroni does not read where it is.
+    """A key that Patroni ignores because it is unknown, misspelt or in the wrong section.
 
     Attributes:
-        targets: The settings that it may stand for, all equally likely.
-        right: That setting's own key, if the key is misspelt rather than misplaced.
-        is_vital: Whether it holds something that failover needs, and that is stated nowhere else.
+        at: The stray key and its location.
+        targets: The settings that the user may have meant, all equally likely.
+        right: The correct spelling if the key is misspelt, and otherwise "".
+        is_vital: Whether the key holds a setting that startup or failover needs and that is not set
+            elsewhere.
     """
 
     at: FileSetting
@@ -83,7 +89,12 @@ def _stray_keys(deployment: Deployment) -> Iterator[_StrayKey]:
 
 
 def _strays_in(settings: FileSettings, prefix: str, *, has_hba_file: bool) -> Iterator[_StrayKey]:
-    """prefix: the section of patroni.yml to which the whole file corresponds, with a dot."""
+    """Yield the keys in one file that Patroni ignores.
+
+    Args:
+        prefix: The section of patroni.yml to which the whole file corresponds, with a trailing dot. It is ""
+            for patroni.yml itself.
+    """
     methods = " ".join(
         at.text for name, at in settings.entries.items() if name.endswith(("method", "methods"))
     )
@@ -102,12 +113,12 @@ def _strays_in(settings: FileSettings, prefix: str, *, has_hba_file: bool) -> It
             is_needed = is_required or _is_vital(settings, name, right, has_hba_file=has_hba_file)
             is_missing = all(not target and target.is_certain for target in targets)
             yield _StrayKey(at, targets, right if homes == [section] else "", is_needed and is_missing)
-        elif section != "tags":  # any other tag is the user's own
+        elif section != "tags":  # an unknown tag is a valid user-defined tag
             yield _StrayKey(at)
 
 
 def _meant(settings: FileSettings, section: str, key: str, prefix: str) -> tuple[list[str], str]:
-    """Return the likeliest sections, if there are any, and the key for which an unknown key stands."""
+    """Guess what an unknown key means. Return the likeliest sections, if any, and the correct key name."""
     homes = [name for name, keys in sections().items() if key in keys and f"{name}.".startswith(prefix)]
     right = closest(key, sections()[section])
     is_own_tag = section == "tags" and key.startswith(f"{right}_")
@@ -161,13 +172,13 @@ def _is_vital(settings: FileSettings, name: str, right: str, *, has_hba_file: bo
     example=dynamic_example("    leader_lease: 30", "    ttl: 30"),
 )
 def check_unknown_keys(deployment: Deployment) -> Iterator[Problem]:
-    """A key that resembles no other."""
+    """Report an unknown key for which no intended setting can be guessed."""
     return (Problem(stray.at) for stray in _stray_keys(deployment) if not stray.targets)
 
 
 @MISSPELT_KEY
 def check_misspelt_keys(deployment: Deployment) -> Iterator[Problem]:
-    """A key that resembles another of its section."""
+    """Report an unknown key that resembles a valid key of the same section."""
     for stray in _stray_keys(deployment):
         if stray.right:
             yield Problem(stray.at, {"right": stray.right}, stray.at.renamed(stray.right), stray.is_vital)
@@ -189,7 +200,7 @@ def check_misspelt_keys(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
-    """A key of another section, unless it has the value that applies anyway."""
+    """Report a key that belongs in another section, unless its value is the effective value anyway."""
     defaults = {**SHARED_PARAMETERS, **_table()["defaults"]}
     for stray in _stray_keys(deployment):
         if not stray.targets or stray.right or any(target.kind == "environment" for target in stray.targets):
@@ -202,7 +213,7 @@ def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
             fix = partial(
                 with_key_moved, line=at.line or 1, key=str(at.path[-1]), path=target.path, value=at.value
             )
-            # The right place decides how the change is rolled out.
+            # Report the problem at the correct path, because the path decides the rollout steps.
             yield Problem(
                 replace(at, path=target.path), {"wrong": at.key, "place": target.key}, fix, stray.is_vital
             )

@@ -35,7 +35,11 @@ from outlast.plugins.postgres.importers.conf_file import version_in
     compares_files=True,
 )
 def check_scope(deployment: Deployment) -> Iterator[Problem]:
-    """Several nodes that share the other value may be a cluster of their own, and so may one with a repeated name."""
+    """Report a node whose scope, namespace or Citus group differs from that of the other nodes.
+
+    The finding is uncertain if several nodes deviate, or if the node's name is a duplicate, because those
+    nodes may form a separate cluster on purpose.
+    """
     nodes = deployment.patroni.nodes
     names = Counter(node.name for node in nodes)
     has_repeated_name = {node.local.stated.root.file for node in nodes if names[node.name] > 1}
@@ -55,7 +59,7 @@ def check_scope(deployment: Deployment) -> Iterator[Problem]:
 
 @DUPLICATE_IDENTITY
 def check_names(deployment: Deployment) -> Iterator[Problem]:
-    """A name is the member's key in the DCS, below its scope."""
+    """Report nodes with the same name in one scope. The name is the member's key in the DCS."""
     by_scope: dict[str, list[FileSetting]] = {}
     for node in deployment.patroni.nodes:
         by_scope.setdefault(node.local.leader_key, []).append(node.local.name)
@@ -81,7 +85,10 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_versions(deployment: Deployment) -> Iterator[Problem]:
-    """Only bin_dir is compared, because a data directory may keep its name after an upgrade."""
+    """Report nodes whose ``bin_dir`` paths name different major versions of PostgreSQL.
+
+    ``data_dir`` is not compared, because a data directory may keep its name after an upgrade.
+    """
     programs = [node.postgresql["bin_dir"] for node in deployment.patroni.nodes]
     return differing([replace(at, value=version) for at in programs if (version := version_in(at.text))])
 
@@ -97,7 +104,10 @@ def check_versions(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="patroni", files="db3.yml", bad="    ttl: 40", good="    ttl: 30"),
 )
 def check_seeds(deployment: Deployment) -> Iterator[Problem]:
-    """The live settings make them irrelevant."""
+    """Report keys of ``bootstrap.dcs`` that differ between nodes.
+
+    The check is skipped if the live dynamic configuration is known, because that overrides these keys.
+    """
     if deployment.patroni.live:
         return
     seeds = [node.local.seed for node in deployment.patroni.nodes if node.local.seed.root]
@@ -143,7 +153,11 @@ def _is_one_role(logins: Sequence[FileSettings]) -> bool:
     compares_files=True,
 )
 def check_logins(deployment: Deployment) -> Iterator[Problem]:
-    """A role has one password in the whole cluster, but each node could have a role of its own."""
+    """Report user names and passwords that differ between nodes.
+
+    A role has one password in the whole cluster. Different user names are an uncertain finding, because each
+    node could use a separate role.
+    """
     nodes = deployment.patroni.nodes
     for logins in ([node.local.login(role) for node in nodes] for role in ROLES):
         passwords = [login["password"] for login in logins]
@@ -174,7 +188,11 @@ def check_logins(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_passwords(deployment: Deployment) -> Iterator[Problem]:
-    """The superuser logs in to other nodes only for pg_rewind, and only if that has no role of its own."""
+    """Report a role without a password, if pg_hba requires passwords.
+
+    The superuser is exempt if pg_rewind has a separate role, because only pg_rewind logs in to other nodes as
+    the superuser.
+    """
     nodes = deployment.patroni.nodes
     has_rewind_role = all(node.local.login("rewind")["username"] for node in nodes)
     for role in ROLES:

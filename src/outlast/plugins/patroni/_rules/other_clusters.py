@@ -1,4 +1,4 @@
-"""Rules for nodes that use another cluster's DCS, or its place in one."""
+"""Rules for nodes that use another cluster's DCS, or share a scope with another cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ETCD_LISTEN_CLIENT_URLS=http://10.0.9.1:2379"""
 
 
 def _etcd_clusters(deployment: Deployment) -> list[frozenset[str]]:
-    """Return the hosts of each cluster of etcd that a file lists. The deployment's own come first."""
+    """Return the hosts of each etcd cluster in the files, with this deployment's clusters first."""
     foreign = (source for neighbour in deployment.neighbours for source in neighbour.etcd_files)
     members = [
         *deployment.stores.etcd_members,
@@ -80,7 +80,11 @@ def _etcd_clusters(deployment: Deployment) -> list[frozenset[str]]:
     compares_files=True,
 )
 def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
-    """The files of etcd must show both clusters. A name and an address may be the same host."""
+    """Report a node that uses a different etcd cluster from most other nodes.
+
+    The etcd files must describe both clusters. The finding is uncertain if one cluster is listed by host name
+    and the other by IP address, because those may be the same hosts.
+    """
     clusters = _etcd_clusters(deployment)
     used: dict[PatroniNode, frozenset[str]] = {}
     for node in deployment.patroni.nodes:
@@ -126,7 +130,12 @@ def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_own_scope(deployment: Deployment) -> Iterator[Problem]:
-    """A name may resolve differently in each environment, and files of one environment may be alternatives."""
+    """Report a scope that another cluster uses in the same DCS.
+
+    The finding is certain only if the clusters belong to different environments and the DCS is given by IP
+    address. A host name may resolve differently in each environment, and two files of one environment may be
+    alternative versions.
+    """
     for neighbour in deployment.neighbours:
         if not neighbour.shared_stores:
             continue

@@ -42,7 +42,10 @@ def _parameter_example(bad: str, good: str, *given: tuple[str, str, str]) -> Rul
 
 
 def _options(section: FileSettings) -> dict[str, FileSetting]:
-    """Return the options of initdb or pg_basebackup. Each is a key, or a word or a key in a list."""
+    """Return the options of initdb or pg_basebackup, by name.
+
+    Patroni accepts them as a mapping, or as a list of names and single-key mappings.
+    """
     return {
         option.text if isinstance(option.path[-1], int) else str(option.path[-1]): option
         for option in section.entries.values()
@@ -67,7 +70,7 @@ def _reclones(node: PatroniNode) -> bool:
     ),
 )
 def check_rewind(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni must either rewind the node or clone it again."""
+    """Report a node that Patroni may neither rewind nor clone again after it has diverged."""
     for node in deployment.patroni.nodes:
         if not node.uses_rewind and not _reclones(node):
             yield Problem(node.postgresql["use_pg_rewind"])
@@ -78,11 +81,11 @@ def _lacks_hints(node: PatroniNode) -> bool:
 
 
 def _cannot_rewind(node: PatroniNode) -> bool:
-    """Return whether a node relies on pg_rewind, and has neither hints nor checksums."""
+    """Return whether a node relies on pg_rewind, but has neither wal_log_hints nor data checksums."""
     if not _lacks_hints(node) or not node.uses_rewind or _reclones(node) or node.version is None:
         return False
     if node.local.settings["bootstrap.method"].text not in ("", "initdb"):
-        return False  # that method decides about the checksums
+        return False  # a custom bootstrap method may enable checksums
     options = _options(node.local.settings.below("bootstrap.initdb"))
     if node.version >= _CHECKSUMS_BY_DEFAULT_SINCE:
         return "no-data-checksums" in options
@@ -102,7 +105,11 @@ def _cannot_rewind(node: PatroniNode) -> bool:
     needs_restart=True,
 )
 def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
-    """Any node may have created the cluster, so all must lack the checksums."""
+    """Report a node that relies on pg_rewind without ``wal_log_hints`` or data checksums.
+
+    Any node that can bootstrap may have created the cluster, so the finding is certain only if it applies to
+    all such nodes.
+    """
     nodes = deployment.patroni.nodes
     founders = [node for node in nodes if node.local.can_bootstrap]
     is_certain = bool(founders) and all(map(_cannot_rewind, founders))
@@ -124,7 +131,10 @@ def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_hints(deployment: Deployment) -> Iterator[Problem]:
-    """The files cannot show whether a running cluster has checksums."""
+    """Report that ``wal_log_hints`` is off, where the cluster may have data checksums instead.
+
+    The files cannot show whether a running cluster has checksums.
+    """
     for node in deployment.patroni.nodes:
         if _lacks_hints(node) and not _cannot_rewind(node):
             yield Problem(node.parameters["wal_log_hints"])
@@ -154,7 +164,7 @@ def _refused(deployment: Deployment, *names: str) -> Iterator[FileSetting]:
     example=_parameter_example("wal_level: minimal", "wal_level: replica"),
 )
 def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni only logs a warning."""
+    """Report a ``wal_level`` that Patroni replaces with its default, with only a logged warning."""
     return map(Problem, _refused(deployment, "wal_level"))
 
 
@@ -169,7 +179,7 @@ def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
     example=_parameter_example('hot_standby: "off"', 'hot_standby: "on"'),
 )
 def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni only logs a warning."""
+    """Report a ``hot_standby`` value that Patroni ignores, with only a logged warning."""
     return map(Problem, _refused(deployment, "hot_standby"))
 
 
@@ -184,7 +194,7 @@ def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
     example=_parameter_example("max_wal_senders: 2", "max_wal_senders: 10"),
 )
 def check_refused_parameters(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni validates the parameters that all nodes must share."""
+    """Report an invalid value of a parameter that Patroni requires to be the same on all nodes."""
     for name in SHARED_PARAMETERS.keys() - {"wal_level", "hot_standby"}:
         allowed = (
             f"a number of at least {LEAST_PARAMETERS[name]}" if name in LEAST_PARAMETERS else "on or off"
@@ -212,7 +222,7 @@ def check_refused_parameters(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_slots(deployment: Deployment) -> Iterator[Problem]:
-    """Without a slot, only an archive has old WAL."""
+    """Report a node with neither replication slots nor a WAL archive from which to get old WAL."""
     for node in deployment.patroni.nodes:
         if not node.dynamic.uses_slots and not node.restore_command.text:
             yield Problem(node.dynamic.settings["postgresql.use_slots"])
@@ -230,7 +240,7 @@ def check_slots(deployment: Deployment) -> Iterator[Problem]:
     example=_parameter_example("wal_keep_size: 32MB", "wal_keep_size: 2GB", _WITHOUT_SLOTS),
 )
 def check_wal_keep_size(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni's default is 128 MB."""
+    """Report a ``wal_keep_size`` below 100 MB while slots are off. Patroni's default is 128 MB."""
     for node in deployment.patroni.nodes:
         size_mb = parse_int(node.parameters["wal_keep_size"].value, "MB")
         if not node.dynamic.uses_slots and size_mb is not None and size_mb < _SMALL_WAL_KEEP_MB:
@@ -249,7 +259,10 @@ def check_wal_keep_size(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    member_slots_ttl: 10s", "    member_slots_ttl: 30min"),
 )
 def check_slot_ttl(deployment: Deployment) -> Iterator[Problem]:
-    """The slot goes once the member's key has been missing for that long."""
+    """Report a ``member_slots_ttl`` below one minute.
+
+    Patroni drops a member's slot once the member's DCS key has been missing for that long.
+    """
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.uses_slots and dynamic.member_slots_ttl_s < _SHORT_SLOT_TTL_S:
             yield Problem(dynamic.settings["member_slots_ttl"])
@@ -269,7 +282,7 @@ def check_slot_ttl(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_timeline(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni always writes latest."""
+    """Report a ``recovery_target_timeline`` other than ``latest``, which Patroni uses regardless."""
     for node in deployment.patroni.nodes:
         timeline = node.postgresql["recovery_conf.recovery_target_timeline"]
         if timeline.word not in ("", "latest"):
@@ -288,7 +301,7 @@ def check_timeline(deployment: Deployment) -> Iterator[Problem]:
     example=node_example("  basebackup:\n    max-rate: 1M", "  basebackup:\n    max-rate: 100M"),
 )
 def check_clone_rate(deployment: Deployment) -> Iterator[Problem]:
-    """The rate is in kilobytes a second, unless it ends in M."""
+    """Report a basebackup ``max-rate`` below 10 MB/s. The value is in kB/s unless it ends in M."""
     for node in deployment.patroni.nodes:
         option = _options(node.postgresql.below("basebackup")).get("max-rate")
         rate = re.fullmatch(r"(\d{1,9}) *([km]?)", option.word) if option else None
@@ -310,7 +323,10 @@ def check_clone_rate(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_clone_methods(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni uses pg_basebackup by itself only if no method is listed."""
+    """Report a list of cloning methods without ``basebackup``.
+
+    Patroni defaults to pg_basebackup only if no method is listed.
+    """
     for node in deployment.patroni.nodes:
         methods = node.postgresql["create_replica_methods"] or node.postgresql["create_replica_method"]
         if methods.value and not (isinstance(methods.value, list) and "basebackup" in methods.value):

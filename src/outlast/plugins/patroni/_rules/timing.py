@@ -26,7 +26,10 @@ _LARGE_LAG_BYTES: Final = 100_000_000
 
 @PATRONI_TIMING
 def check_timing_rule(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni adjusts the values, and only logs that."""
+    """Report a ``ttl``, ``loop_wait`` or ``retry_timeout`` that is outside Patroni's limits.
+
+    Patroni 3.2 and later adjust such values, with only a log message.
+    """
     for dynamic in deployment.patroni.reviewed_dynamics:
         asked = dynamic.asked_timing
         for key, used in effective_timing(asked).items():
@@ -49,7 +52,7 @@ def check_timing_rule(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    ttl: 30s", "    ttl: 30"),
 )
 def check_timeout_values(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni converts these three with int()."""
+    """Report a ``ttl``, ``loop_wait`` or ``retry_timeout`` that Patroni cannot convert with ``int()``."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         for setting in dynamic.invalid_timeouts:
             if ANY_PLACEHOLDER.search(setting.text):
@@ -70,7 +73,7 @@ def check_timeout_values(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    ttl: 120", "    ttl: 30"),
 )
 def check_ttl(deployment: Deployment) -> Iterator[Problem]:
-    """No standby acts before the key expires."""
+    """Report a ``ttl`` of a minute or more. After a host fails, standbys wait for the key to expire."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.timing["ttl"] >= _LONG_TTL_S:
             yield Problem(dynamic.settings["ttl"])
@@ -99,13 +102,13 @@ def _long_start_timeouts(deployment: Deployment, key: str) -> Iterator[Problem]:
 
 @_start_timeout_rule("patroni-start-timeout", "primary_start_timeout")
 def check_primary_start_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The timeout is longer than the default."""
+    """Report a ``primary_start_timeout`` above the default of 300 s."""
     return _long_start_timeouts(deployment, "primary_start_timeout")
 
 
 @_start_timeout_rule("patroni-master-timeout", "master_start_timeout")
 def check_master_start_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The same, in the spelling of Patroni 2."""
+    """Report a ``master_start_timeout`` above 300 s. Patroni 2 uses this name for the setting."""
     return _long_start_timeouts(deployment, "master_start_timeout")
 
 
@@ -121,7 +124,7 @@ def check_master_start_timeout(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    maximum_lag_on_failover: 0", "    maximum_lag_on_failover: 1048576"),
 )
 def check_small_lag(deployment: Deployment) -> Iterator[Problem]:
-    """The limit applies in synchronous mode too."""
+    """Report a very small ``maximum_lag_on_failover``. The limit also applies in synchronous mode."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.maximum_lag_on_failover_bytes < _SMALL_LAG_BYTES:
             yield Problem(dynamic.settings["maximum_lag_on_failover"])
@@ -141,7 +144,10 @@ def check_small_lag(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_large_lag(deployment: Deployment) -> Iterator[Problem]:
-    """In synchronous mode, only a standby that has every commit is promoted."""
+    """Report a ``maximum_lag_on_failover`` of 100 MB or more with asynchronous replication.
+
+    Synchronous mode is exempt, because Patroni then promotes only a synchronous standby.
+    """
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.maximum_lag_on_failover_bytes >= _LARGE_LAG_BYTES and not dynamic.is_synchronous:
             yield Problem(dynamic.settings["maximum_lag_on_failover"])
@@ -158,7 +164,7 @@ def check_large_lag(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    maximum_lag_on_failover: 16MB", "    maximum_lag_on_failover: 16777216"),
 )
 def check_lag_unit(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni falls back to its default without a message."""
+    """Report a ``maximum_lag_on_failover`` with a unit, for which Patroni silently uses its default."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         lag = dynamic.settings["maximum_lag_on_failover"]
         if lag.text[:1].isdigit() and parse_int(lag.value) is None:
@@ -177,7 +183,7 @@ def check_lag_unit(deployment: Deployment) -> Iterator[Problem]:
     example=dynamic_example("    maximum_lag_on_syncnode: 100", "    maximum_lag_on_syncnode: -1"),
 )
 def check_sync_lag(deployment: Deployment) -> Iterator[Problem]:
-    """Zero or less turns the limit off."""
+    """Report a very small ``maximum_lag_on_syncnode``. Zero or less turns the limit off."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_synchronous and 0 < dynamic.maximum_lag_on_syncnode_bytes < _SMALL_LAG_BYTES:
             yield Problem(dynamic.settings["maximum_lag_on_syncnode"])

@@ -1,4 +1,4 @@
-"""Rules for vip-manager, which takes a virtual address while Patroni's leader key names its node."""
+"""Rules for vip-manager, which holds a virtual IP while Patroni's leader key names its node."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ def _watchers(deployment: Deployment) -> list[FileSettings]:
 
 
 def _is_leader_key(key: str, local: PatroniLocalConfig) -> bool:
-    """A key of etcd's v3 API is any bytes, so its slashes count. The other APIs take a path."""
+    """Return whether ``key`` is a node's leader key.
+
+    etcd's v3 API compares keys byte for byte. The other APIs ignore leading and trailing slashes.
+    """
     return (
         key == local.leader_key
         if local.dcs_kind == "etcd3"
@@ -30,7 +33,7 @@ def _is_leader_key(key: str, local: PatroniLocalConfig) -> bool:
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """vip-manager exits if it cannot parse its file."""
+    """Report a vip-manager file that cannot be parsed. vip-manager exits on such a file."""
     for manager in deployment.vip_managers:
         if error := manager.failure:
             at = replace(manager.settings.root, line=error.line)
@@ -39,7 +42,7 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
 
 @DUPLICATE_IDENTITY
 def check_values_differ(deployment: Deployment) -> Iterator[Problem]:
-    """Two hosts must not take one address for the same node."""
+    """Report two vip-managers with the same IP and ``trigger-value``, which would both claim the IP."""
     by_address: dict[str, list[FileSetting]] = {}
     for settings in _watchers(deployment):
         by_address.setdefault(settings["ip"].text, []).append(settings["trigger-value"])
@@ -65,7 +68,10 @@ def check_values_differ(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_key(deployment: Deployment) -> Iterator[Problem]:
-    """With Citus, each group has its own leader key, and that of the watched node counts."""
+    """Report a ``trigger-key`` that is not Patroni's leader key.
+
+    Each Citus group has a separate leader key, so the key of the node in ``trigger-value`` is used.
+    """
     configs = deployment.patroni.configs
     for settings in _watchers(deployment):
         at = settings["trigger-key"]
@@ -74,7 +80,7 @@ def check_key(deployment: Deployment) -> Iterator[Problem]:
         if not at or not keys or "" in keys or has_placeholder(at.text + "".join(keys)):
             continue
         if not any(_is_leader_key(at.text, local) for local in named or configs):
-            # The node may belong to a group of Citus whose files are missing.
+            # The watched node may belong to a Citus group whose files were not given.
             is_known = bool(named) or all(local.citus_group is None for local in configs)
             is_editable = is_known and len(keys) == 1 and at.key == "trigger-key"
             fix = at.set_to(keys[0]) if is_editable else None
@@ -99,7 +105,7 @@ def check_key(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_value(deployment: Deployment) -> Iterator[Problem]:
-    """The leader key holds the member's name."""
+    """Report a ``trigger-value`` that matches no node name. The leader key holds the leader's name."""
     configs = deployment.patroni.configs
     names = {local.name.text for local in configs}
     if not names or "" in names or any(map(has_placeholder, names)):

@@ -31,7 +31,10 @@ _OFF: Final = ("off", "disable", "disabled")
     is_trade_off=True,
 )
 def check_watchdog(deployment: Deployment) -> Iterator[Problem]:
-    """In the default mode, Patroni carries on if it cannot open the device."""
+    """Report a node that does not require a watchdog.
+
+    In the default mode, Patroni runs without a watchdog if it cannot open the device.
+    """
     for node in deployment.patroni.nodes:
         if node.local.watchdog_mode != "required":
             yield Problem(node.local.settings["watchdog.mode"])
@@ -50,7 +53,7 @@ def check_watchdog(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_watchdog_mode(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni only logs a warning."""
+    """Report an invalid ``watchdog.mode``, which Patroni treats as off, with only a logged warning."""
     for node in deployment.patroni.nodes:
         mode = node.local.settings["watchdog.mode"]
         is_unknown = node.local.watchdog_mode == "off" and mode.word not in _OFF
@@ -75,7 +78,7 @@ def check_watchdog_mode(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_safety_margin(deployment: Deployment) -> Iterator[Problem]:
-    """Patroni resets the watchdog once in each loop."""
+    """Report a watchdog timeout below ``loop_wait``. Patroni feeds the watchdog only once per loop."""
     for node in deployment.patroni.nodes:
         timing, mode = node.dynamic.timing, node.local.watchdog_mode
         margin = node.local.settings["watchdog.safety_margin"]
@@ -102,7 +105,7 @@ def check_safety_margin(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_watchdog_device(deployment: Deployment) -> Iterator[Problem]:
-    """Linux names the devices /dev/watchdog and /dev/watchdogN."""
+    """Report a required watchdog whose device is not /dev/watchdog or /dev/watchdogN, as Linux names them."""
     for node in deployment.patroni.nodes:
         is_usual = re.fullmatch(r"/dev/watchdog\d*", node.local.watchdog_device)
         if node.local.watchdog_mode == "required" and not is_usual:

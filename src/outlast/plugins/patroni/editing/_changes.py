@@ -32,7 +32,7 @@ _SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
 
 
 def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the change as keys of the dynamic configuration."""
+    """Return the part of a change that belongs in Patroni's dynamic configuration, by key path."""
     settings: dict[Path, JsonValue] = {}
     if change.changes_sync:
         mode = change.after.sync
@@ -45,7 +45,7 @@ def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
 
 
 def node_settings(change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the change as keys of every node's own file."""
+    """Return the part of a change that belongs in every node's patroni.yml, by key path."""
     own = change.below("patroni").items()
     settings = {path: value for path, value in own if path[0] not in (*DYNAMIC_KEYS, "postgresql")}
     if ("watchdog",) in change.settings:
@@ -64,12 +64,15 @@ def node_tags(change: SettingsChange) -> dict[str, dict[Path, JsonValue]]:
 
 
 def value_at(document: object, path: Path) -> object:
-    """Return the value at a path of mappings, or None."""
+    """Return the value at a key path in nested mappings, or None."""
     return lookup(document, *path)
 
 
 def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
-    """Return dynamic settings below a path of a document, without those that it has already, also by default."""
+    """Return the settings that must be written to ``document``, with ``root`` prepended to each path.
+
+    A setting is omitted if the document already has that value, explicitly or through ``_SYNC_DEFAULTS``.
+    """
     return {
         (*root, *path): value
         for path, value in settings.items()
@@ -79,9 +82,10 @@ def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> 
 
 
 def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> list[str]:
-    """Return the commands that give a running cluster dynamic settings."""
+    """Return the steps that apply dynamic settings to a running cluster with patronictl."""
     words, before = [], change.before
-    # The running cluster may be stricter than its bootstrap.dcs, so an unchanged default is not sent.
+    # Do not send a synchronous setting that stays at its default. The running cluster may be stricter than
+    # its bootstrap.dcs, and sending the default would weaken it.
     present: dict[Path, JsonValue] = {
         ("synchronous_mode_strict",): before.sync == "strict" or bool(before.sync_strict),
         ("synchronous_node_count",): before.sync_standbys,
@@ -103,7 +107,7 @@ def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> l
 
 
 def parameter_checks(change: SettingsChange) -> list[str]:
-    """Return the steps that follow a change of parameters."""
+    """Return the steps that verify changed PostgreSQL parameters, followed by any flush steps."""
     shown = " ".join(f"SHOW {name};" for name in change.parameters)
     check = (
         f"On every node, wait for the new value, which ALTER SYSTEM, ROLE or DATABASE can override: {shown}"
@@ -116,7 +120,7 @@ def enables_watchdog(change: SettingsChange) -> bool:
 
 
 def shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[list[str], list[str]]:
-    """Return the steps for the dynamic configuration, and the edits of the nodes' own files."""
+    """Return two lists of steps: for the dynamic configuration, and for editing the nodes' files."""
     dynamic = dynamic_settings(change)
     own = [overridden(source.yaml([]).data, dynamic) for source in sources]
     shared = {
@@ -131,7 +135,7 @@ def shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[l
 
 def overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
     """Return the dynamic settings that a node's own file overrides."""
-    with kept_umask():  # here: only a remedy needs it
+    with kept_umask():  # imported lazily: only a remedy needs Patroni
         from patroni.postgresql.config import ConfigHandler
 
     return {

@@ -1,4 +1,4 @@
-"""The steps that restart the members of a running cluster, and the downtime that they announce."""
+"""Instructions for a rolling restart of a cluster, including where writes will pause."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ def _standbys(spec: ClusterSpec, program: str, command: str) -> list[str]:
 
 
 def restart_patroni(spec: ClusterSpec) -> list[str]:
-    """Return a rolling restart. Patroni refuses the switchover if the candidate lacks a required watchdog."""
+    """Return the steps of a rolling restart of Patroni, with a switchover if a standby can be promoted.
+
+    The user must stop if the switchover fails: Patroni refuses a candidate that lacks a required watchdog.
+    """
     standbys = _standbys(spec, "Patroni", _RESTART_PATRONI)
     if not any(node.role == "standby" and may_lead(member_tags(node)) for node in spec.nodes):
         return [
@@ -44,7 +47,10 @@ def restart_patroni(spec: ClusterSpec) -> list[str]:
 
 
 def restart_postgresql(spec: ClusterSpec) -> list[str]:
-    """Return a rolling restart. ``--pending`` skips a member that has not noticed the change yet."""
+    """Return the steps of a rolling restart of PostgreSQL.
+
+    The first step waits for all members, because ``--pending`` skips a member that has not seen the change.
+    """
     return [
         "Wait until every member shows a pending restart: patronictl list",
         *_standbys(spec, "PostgreSQL", _RESTART_POSTGRESQL),
@@ -53,7 +59,7 @@ def restart_postgresql(spec: ClusterSpec) -> list[str]:
 
 
 def with_ctl_config(steps: list[str]) -> list[str]:
-    """Return the steps with a note before the first that runs patronictl, and before the first that names UNIT."""
+    """Return the steps with explanatory notes before the first use of patronictl and of UNIT."""
     return _with_note(_with_note(steps, CTL_CONFIG, "patronictl "), _UNIT_NAME, " UNIT")
 
 

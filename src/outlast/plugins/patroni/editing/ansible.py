@@ -38,7 +38,10 @@ class AutobaseEditor(ConfigEditor):
     formats = ("autobase",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Propose a change of each mapping of variables, first of those that state the most of these."""
+        """Yield one candidate edit for each mapping of variables.
+
+        The mappings that already define the most of the changed variables come first.
+        """
         variables = _watchdog(change)
         for path, value in dynamic_settings(change).items():
             names = [name for name, to in RENDERED.items() if to in (path, (*BOOTSTRAP_DCS, *path))]
@@ -57,7 +60,11 @@ class AutobaseEditor(ConfigEditor):
             yield {source.file: with_values(source.text, {(*root, *k): v for k, v in values.items()})}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Run the playbook last, because a reload with a new watchdog mode is unsafe."""
+        """Return the rollout steps.
+
+        A watchdog change comes before the playbook, because reloading Patroni with a new watchdog mode is
+        unsafe.
+        """
         watchdog = change.only(path for path in change.settings if "watchdog" in path[:2])
         steps = [
             *PatroniEditor().steps(watchdog),
@@ -71,7 +78,10 @@ class AutobaseEditor(ConfigEditor):
 
 
 def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:
-    """Change entries of the list. A new list would replace all of Autobase's own, so none is added."""
+    """Return the values that update or append entries in an existing ``postgresql_parameters`` list.
+
+    A missing list is not created, because it would replace Autobase's entire default list.
+    """
     if not isinstance(listed, list):
         return {}
     names = [entry.get("option") if isinstance(entry, dict) else None for entry in listed]
@@ -86,12 +96,16 @@ def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonVal
 
 
 class PigstyEditor(ConfigEditor):
-    """The editor of pigsty.yml. Its variables for the synchronous mode and the timing each set several other things."""
+    """The editor of pigsty.yml.
+
+    It leaves the synchronous mode and the timeouts alone, because Pigsty's variables for them also change
+    several other settings.
+    """
 
     formats = ("pigsty",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change the variables beside the cluster's ``pg_cluster``."""
+        """Yield an edit of each mapping of variables whose ``pg_cluster`` names this cluster."""
         values: dict[Path, JsonValue] = {(name,): value for name, value in _watchdog(change).items()}
         values |= {("pg_parameters", name): value for name, value in change.parameters.items()}
         if lag := change.settings.get(("patroni", "maximum_lag_on_failover")):
@@ -103,7 +117,7 @@ class PigstyEditor(ConfigEditor):
                     yield {source.file: with_values(source.text, own, shared=False)}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Pigsty renders its variables when it creates a cluster."""
+        """Return the steps for a running cluster. Pigsty applies its variables only to new nodes."""
         return [
             untested(
                 "Pigsty applies these variables only to new nodes. The next steps change the running cluster."

@@ -31,18 +31,18 @@ _VOLUMES: Final = (
 
 
 class EmbeddedEditor(ConfigEditor):
-    """Edits each such block as if it were a file."""
+    """Edits each patroni.yml that is embedded in a Compose file as if it were a separate file."""
 
     formats = ("compose",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change every block, and keep its indentation."""
+        """Yield the files with every embedded patroni.yml edited and its indentation preserved."""
         yield {
             source.file: _BLOCK.sub(partial(_edited, source.file, change), source.text) for source in sources
         }
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Give the steps for a patroni.yml, except that a container reads its own sections only when it starts."""
+        """Return the rollout steps. A change outside the dynamic configuration needs new containers."""
         blocks = [
             Source(source.file, dedent(block[3]))
             for source in sources

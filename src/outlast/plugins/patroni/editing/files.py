@@ -45,7 +45,8 @@ _DEVICE_CHECK: Final = untested(
     "On every node, check that the user who runs Patroni can use the device, and stop here if this fails: "
     "runuser -u postgres -- test -w /dev/watchdog && echo usable"
 )
-# Patroni keeps its null watchdog across a reload: Watchdog.reload_config in its watchdog/base.py.
+# A reload does not activate a watchdog that was off, because Patroni keeps its NullWatchdog. Source:
+# Watchdog.reload_config in Patroni's watchdog/base.py.
 _NO_RELOAD: Final = "Do not reload Patroni, because that can demote the primary or prevent a failover."
 RELOAD: Final = "reload Patroni: systemctl reload UNIT"
 
@@ -67,12 +68,12 @@ def _activation(change: SettingsChange, edits: Sequence[str]) -> list[str]:
 
 
 class PatroniEditor(ConfigEditor):
-    """The editor of patroni.yml. It also has the steps for any running Patroni cluster."""
+    """The editor of patroni.yml. Other editors reuse its steps for changing a running cluster."""
 
     formats = ("patroni",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Change ``bootstrap.dcs`` where a file has it, and each node's own sections."""
+        """Yield the files with ``bootstrap.dcs`` and the node-specific sections edited."""
         texts, dynamic, tags = {}, dynamic_settings(change), node_tags(change)
         for source in sources:
             document = source.yaml([]).data
@@ -85,12 +86,12 @@ class PatroniEditor(ConfigEditor):
         yield texts
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """A running cluster does not read ``bootstrap.dcs`` again."""
+        """Return the steps for a running cluster, which does not read ``bootstrap.dcs`` again."""
         steps, edits = shared_and_own(sources, change)
         return with_ctl_config([*steps, *_activation(change, edits), *parameter_checks(change)])
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Use patronictl for dynamic settings, and name the keys of the nodes' files."""
+        """Return manual steps: patronictl commands for dynamic settings, and edits of each patroni.yml."""
         dynamic = dynamic_settings(change)
         edits = [
             f"In the patroni.yml of {where}, set {_listed(settings)}"
@@ -110,7 +111,7 @@ class ShowConfigEditor(ConfigEditor):
     formats = ("patronictl",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Set the keys at the top."""
+        """Yield the files with the dynamic settings written at the top level of each document."""
         settings = dynamic_settings(change)
         yield {
             source.file: with_values(source.text, placed(source.yaml([]).data, (), settings))
@@ -118,5 +119,5 @@ class ShowConfigEditor(ConfigEditor):
         }
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """The file is only a copy."""
+        """Return the steps for a running cluster. Editing the saved copy does not affect the cluster."""
         return PatroniEditor().steps(change)

@@ -1,4 +1,4 @@
-"""Changes the manifests and Helm values of Zalando's operator, Crunchy's, Percona's and CloudNativePG."""
+"""Changes the manifests and Helm values of the Zalando, Crunchy, Percona and CloudNativePG operators."""
 
 from __future__ import annotations
 
@@ -28,16 +28,19 @@ _CRUNCHY_TIMING: Final[Mapping[Path, str]] = {
     ("loop_wait",): "syncPeriodSeconds",
 }
 _CHART_DEPTH_MAX: Final = 5
-"""Argo CD's values are four levels down, and a dependency's one more."""
+"""The deepest nesting at which chart values are searched for.
+
+An Argo CD Application holds the values four levels down, and a chart dependency adds one level.
+"""
 
 
 class OperatorEditor(ConfigEditor):
-    """The editor of a cluster's resource, or of the values from which a chart makes it."""
+    """The editor of a cluster's custom resource, or of the Helm values that generate the resource."""
 
     formats = ("operator", cloudnative.CHART.name, pgo_values.CHART.name)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Propose a change of each cluster in the files, first of those that have the cluster's name."""
+        """Yield one candidate edit for each cluster in the files. Clusters with a matching name come first."""
         found = []
         for source in sources:
             for part in source.documents():
@@ -51,7 +54,7 @@ class OperatorEditor(ConfigEditor):
             yield {source.file: with_values(source.text, values, line=line, shared=False)}
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """The operator does the rest."""
+        """Return the single rollout step: apply the manifest, and the operator updates the cluster."""
         return [
             untested(
                 "Apply the change with kubectl apply or helm upgrade. The operator may restart the pods and "
@@ -60,7 +63,10 @@ class OperatorEditor(ConfigEditor):
         ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """An operator undoes what patronictl changes, so there is no command."""
+        """Return a note that the manifest has no field for the change.
+
+        No patronictl command is offered, because the operator would undo its effect.
+        """
         settings = dynamic_settings(change) | node_settings(change)
         listed = ", ".join(f"{dotted(path)}: {option_value(value)}" for path, value in settings.items())
         text = (
@@ -71,7 +77,7 @@ class OperatorEditor(ConfigEditor):
 
 
 def _values(root: Path, mapping: dict[str, JsonValue], change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the values to set in a mapping, if that is a cluster's resource or a chart's values."""
+    """Return the values to set in ``mapping``, or nothing unless it is a cluster resource or chart values."""
     kind, chart = mapping.get("kind"), str(root[-1]) if root else ""
     if kind == "postgresql":
         return _zalando(mapping, change)
@@ -88,12 +94,12 @@ def _values(root: Path, mapping: dict[str, JsonValue], change: SettingsChange) -
 
 
 def _parameters(root: str, change: SettingsChange) -> dict[Path, JsonValue]:
-    """These resources take only text."""
+    """Return the changed PostgreSQL parameters as strings, the only type that these resources accept."""
     return {(root, *PARAMETERS, name): plain_value(value) for name, value in change.parameters.items()}
 
 
 def _zalando(resource: object, change: SettingsChange) -> dict[Path, JsonValue]:
-    if change.changes_sync and change.after.sync == "quorum":  # its synchronous_mode is a boolean
+    if change.changes_sync and change.after.sync == "quorum":  # Zalando's synchronous_mode is a boolean
         return {}
     settings: dict[Path, JsonValue] = {k: v for k, v in dynamic_settings(change).items() if len(k) == 1}
     return placed(resource, ("spec", "patroni"), settings) | _parameters("spec", change)
@@ -113,7 +119,7 @@ def _crunchy(resource: object, root: Path, change: SettingsChange) -> dict[Path,
 
 def _cloudnative(resource: object, root: str, change: SettingsChange) -> dict[Path, JsonValue]:
     values = _parameters(root, change)
-    # The operator refuses the older settings beside the section.
+    # The operator refuses a ``synchronous`` section if minSyncReplicas or maxSyncReplicas is also set.
     has_older = any(value_at(resource, (root, key)) for key in ("minSyncReplicas", "maxSyncReplicas"))
     if change.changes_sync and change.after.sync != "off" and not has_older:
         section = (root, "postgresql", "synchronous")

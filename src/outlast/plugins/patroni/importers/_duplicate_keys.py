@@ -1,4 +1,4 @@
-"""Reads YAML as Patroni and etcd do: the last of several equal keys counts."""
+"""Reads YAML as Patroni and etcd do: if a key is repeated, the last value wins."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from outlast.plugins.postgres.importers.draft import Draft
 
 
 def last_key_wins(source: Source, draft: Draft) -> Document:
-    """Return the YAML of a program that accepts duplicate keys, with a warning for each. Raises ConfigError."""
+    """Parse YAML that may repeat keys, and add a warning for each duplicate. Raises ConfigError."""
     repeated: list[tuple[str, int]] = []
     document = source.yaml(repeated)
     for key, line in repeated:

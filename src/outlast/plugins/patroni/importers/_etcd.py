@@ -1,4 +1,4 @@
-"""etcd's options, from its YAML file, an environment file, a unit file or a container.
+"""Imports etcd's options from its YAML file, an environment file, a unit file or a container.
 
 Source: etcd documentation, "Configuration options".
 """
@@ -36,7 +36,7 @@ class EtcdImporter:
     rank = 90
 
     def fits(self, source: Source) -> bool:
-        """It sets an option that only etcd has, and is not a script or a manifest."""
+        """Return whether the file sets an etcd-specific option and is neither a script nor a manifest."""
         if source.text.startswith("#!") or re.search(r"^apiVersion:", source.text, re.MULTILINE):
             return False
         return is_configuration_file(source.text) or any(
@@ -44,7 +44,7 @@ class EtcdImporter:
         )
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the timeouts and limits, and compare the members with those that Patroni's files list."""
+        """Import the timeouts and limits, and compare etcd's members with those that Patroni's files list."""
         if is_configuration_file(source.text):
             document = last_key_wins(source, draft)
             options = {
@@ -68,7 +68,7 @@ def _text(value: object) -> str:
 
 
 def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
-    """Yield the variables and command-line options in a text."""
+    """Yield each ETCD_* variable and command-line option in a file as (name, (value, location))."""
     for statement in statements_in(source.text):
         if statement.key.startswith(("--", "ETCD_")):
             yield (
@@ -78,7 +78,7 @@ def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
 
 
 def take_etcd_options(draft: Draft, options: Options, member: At) -> None:
-    """Take the options that a lab's etcd can have."""
+    """Import the options that a lab's etcd supports, and record why the other options are left out."""
     _check_identity(draft, options)
     with draft.copy_of("etcd", member):
         for name, (value, at) in options.items():

@@ -1,6 +1,9 @@
-"""The addresses, roles and pg_hba rules in a patroni.yml. The lab replaces them, which is harmless only if they work.
+"""Checks the addresses, roles and pg_hba rules in a patroni.yml.
 
-Source: Patroni documentation, "YAML Configuration Settings"; its postgresql/config.py and postgresql/rewind.py.
+The lab replaces these settings, which is harmless only if the user's values work.
+
+Source: Patroni documentation, "YAML Configuration Settings"; its postgresql/config.py and
+postgresql/rewind.py.
 """
 
 from __future__ import annotations
@@ -26,13 +29,19 @@ _SHARED: Final = (
     ("restapi", "authentication"),
     *(("postgresql", "authentication", role) for role in ("superuser", "replication", "rewind")),
 )
-"""What the nodes must agree on to find and log in to each other."""
+"""The settings that must match on all nodes, so that the nodes can find and log in to each other."""
 _INITDB_RULES: Final = ("local all,replication all trust", "host all,replication all 127.0.0.1/32 trust")
 _LAB: Final = "in the lab, all nodes can reach each other"
 
 
 def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
-    """Record what would keep the nodes apart. is_complete: no container's variables add to the file."""
+    """Record the settings of a node that could prevent the nodes from connecting to each other.
+
+    The lab replaces these settings with working values, so it would hide any mistake in them.
+
+    Args:
+        is_complete: Whether the file is the node's whole configuration, with no container variables on top.
+    """
     for section in _PORTS:
         _check_address(walk, section, is_complete=is_complete)
     database, api = _advertised(walk, "postgresql"), _advertised(walk, "restapi")
@@ -85,7 +94,7 @@ def _check_address(walk: Walk, section: str, *, is_complete: bool) -> None:
 
 
 def _record_rules(walk: Walk, node: DraftNode) -> bool:
-    """Record the rules that Patroni writes for the node. Return whether the file has any."""
+    """Record the pg_hba rules that Patroni writes for the node. Return whether the file has any."""
     dynamic = [] if live_config(walk.draft) else [("bootstrap", "dcs", "postgresql", "pg_hba")]
     for path in (("postgresql", "pg_hba"), *dynamic, ("bootstrap", "pg_hba")):
         if walk.get_unseen(*path):
@@ -95,7 +104,10 @@ def _record_rules(walk: Walk, node: DraftNode) -> bool:
 
 
 def record_rules(walk: Walk, path: tuple[str, ...], node: str | None) -> None:
-    """Record a list of rules as all that a server has. Those of ``bootstrap.pg_hba`` follow initdb's."""
+    """Record the list at ``path`` as a server's complete pg_hba rules.
+
+    Patroni appends ``bootstrap.pg_hba`` to initdb's default rules, so those are included in that case.
+    """
     at = walk.at(*path)
     lines = [(at, rule) for rule in _INITDB_RULES] if path == ("bootstrap", "pg_hba") else []
     lines += [(walk.at(*path, index), str(line)) for index, line in enumerate(walk.items(*path))]
@@ -119,7 +131,8 @@ def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
     ]
 
     def need(purpose: str, database: str, role: str, local_switch: str = "") -> None:
-        # A file without any password was stripped of them, or gets them from the environment.
+        # A missing password counts only if another role has one. A file without any password was redacted, or
+        # gets its passwords from the environment.
         lacks_password = is_complete and user(role) and with_password and role not in with_password
         login = NeededLogin(purpose, database, user(role), has_password=not lacks_password)
         walk.draft.logins.append(

@@ -38,14 +38,14 @@ _REFERENCES_MAX: Final = 8
 
 
 class Settings:
-    """A host's variables as a reader uses them. It remembers which were used, so that the rest get a note."""
+    """A host's Ansible variables. It tracks which are read, so that the rest can be reported as unused."""
 
     def __init__(self, variables: Variables, draft: Draft) -> None:
         self.variables, self.draft = variables, draft
         self._used: set[str] = set()
 
     def get(self, name: str) -> Variable | None:
-        """Return a variable that has a value, with plain references to other variables filled in."""
+        """Return a variable with plain ``{{ name }}`` references resolved, or None if it has no value."""
         self._used.add(name)
         variable = self.variables.get(name)
         return None if variable is None or variable.value is None else self.filled(variable)
@@ -61,7 +61,7 @@ class Settings:
         return variable
 
     def filled(self, variable: Variable) -> Variable:
-        """Return a variable in which a value that is just ``{{ name }}`` was replaced."""
+        """Resolve a value that is exactly ``{{ name }}``. References to secrets are left unresolved."""
         for _ in range(_REFERENCES_MAX):
             match = _REFERENCE.fullmatch(variable.value) if isinstance(variable.value, str) else None
             if (
@@ -74,7 +74,7 @@ class Settings:
         return variable
 
     def leave_out_rest(self, why: str) -> None:
-        """Note every variable that was not used, and the proxies."""
+        """Record each unused variable as not imported, and record how the lab's proxies differ."""
         _note_proxies(self.draft)
         for name, variable in self.variables.items():
             if name == VAULT:
@@ -97,7 +97,10 @@ class Settings:
 
 
 class RenderedWalk(Walk):
-    """A walk through the patroni.yml that a role would render. Its places are those of the variables."""
+    """A ``Walk`` over the patroni.yml that an Ansible role would render.
+
+    Locations refer to the Ansible variables from which the values come.
+    """
 
     def __init__(self, values: Mapping[Path, Variable], draft: Draft, file: str) -> None:
         document = Document({}, {(): Place(file)})
@@ -107,17 +110,17 @@ class RenderedWalk(Walk):
         self._origins = {path: variable.at for path, variable in values.items()}
 
     def at(self, *path: str | int) -> At:
-        """Return the place of the variable that a value comes from."""
+        """Return the location of the variable from which the value at ``path`` comes."""
         return self._origins.get(path) or super().at(*path)
 
 
 def is_jinja(value: JsonValue) -> bool:
-    """Return whether a value is a template."""
+    """Return whether a value is a Jinja template."""
     return isinstance(value, str) and ("{{" in value or "{%" in value)
 
 
 def _note_proxies(draft: Draft) -> None:
-    """Record that the lab does not lay the proxies out as the playbook does."""
+    """Record that the lab places HAProxy and PgBouncer differently from the playbook."""
     for kind, at in draft.services.values():
         if kind in ("haproxy", "pgbouncer"):
             lab = "the lab runs one, on its own host and without a virtual IP"
@@ -125,7 +128,7 @@ def _note_proxies(draft: Draft) -> None:
 
 
 def warn_if_hosts_differ(draft: Draft, hosts: Iterable[Variables], names: Iterable[str]) -> None:
-    """Warn about cluster-wide variables in which a host differs from the first, whose values the lab uses."""
+    """Warn if a cluster-wide variable differs between hosts. The lab uses the first host's values."""
     first, *others = hosts
     own = (name for other in others for name in other if not _OF_ONE_HOST.fullmatch(name))
     for name in dict.fromkeys((*names, *own)):
@@ -135,7 +138,12 @@ def warn_if_hosts_differ(draft: Draft, hosts: Iterable[Variables], names: Iterab
 
 
 def take_application(settings: Settings, databases: tuple[str, str], users: tuple[str, str]) -> None:
-    """Take the first usable database and role. Each pair names a list variable and the key of a name in it."""
+    """Import the first usable application database and user.
+
+    Args:
+        databases: The name of the variable that lists the databases, and the key that holds an entry's name.
+        users: The name of the variable that lists the users, and the key that holds an entry's name.
+    """
     draft = settings.draft
     for key, (variable, name_key) in (("database", databases), ("user", users)):
         entries = settings.get(variable)

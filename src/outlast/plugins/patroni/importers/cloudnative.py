@@ -1,4 +1,6 @@
-"""CloudNativePG: its Cluster and Pooler, and the values of its chart ``cluster``. Patroni stands in for it.
+"""Imports CloudNativePG's Cluster and Pooler resources, and the values of its ``cluster`` Helm chart.
+
+The lab uses Patroni as a stand-in for the operator.
 
 Source: CloudNativePG's API reference and pkg/postgres; the chart's templates in cloudnative-pg/charts.
 """
@@ -31,7 +33,7 @@ _PARAMETERS: Final = {
     "wal_receiver_timeout": "5s",
 }
 _ANY_LAG_BYTES: Final = 2**40
-"""CloudNativePG promotes the most advanced standby, however far it lags."""
+"""A practically unlimited failover lag: CloudNativePG promotes the best standby however far it lags."""
 _CHART_NODES: Final = 3
 _CHART_KEYS: Final = {
     "storage",
@@ -44,7 +46,7 @@ _CHART_KEYS: Final = {
 
 
 def take_cluster(walk: Walk, name: str) -> None:
-    """Take a Cluster."""
+    """Import a CloudNativePG Cluster resource."""
     draft = walk.draft
     _take_instances(walk, "spec", name, (1, _DEFAULT))
     if not _take_image(walk, "spec"):
@@ -56,7 +58,8 @@ def take_cluster(walk: Walk, name: str) -> None:
     if walk.mapping("spec", "postgresql", "synchronous"):
         _take_synchronous(walk, "spec", "postgresql", "synchronous")
     elif (most := whole_number(walk, "spec", "maxSyncReplicas")) is not None:
-        # Never strict: the operator goes below minSyncReplicas when fewer standbys are ready.
+        # The mode is never strict, because the operator goes below minSyncReplicas when fewer standbys are
+        # ready.
         take_sync(draft, walk.at("spec", "maxSyncReplicas"), "quorum" if most else "off", count=most)
         walk.leave_out(
             "the operator waits for fewer standbys when some are unavailable, as Patroni does",
@@ -74,7 +77,7 @@ def take_cluster(walk: Walk, name: str) -> None:
 
 
 def take_pooler(walk: Walk, *path: str | int) -> None:
-    """Take a PgBouncer, whose ``poolMode`` and ``parameters`` are at path."""
+    """Import a PgBouncer pooler whose ``poolMode`` and ``parameters`` are at ``path``."""
     draft = walk.draft
     draft.service("pgbouncer", "pgbouncer", walk.at(*path))
     draft.accept(walk.at(*path), "a PgBouncer")
@@ -117,7 +120,7 @@ def _take_instances(walk: Walk, root: str, name: str, default: tuple[int, str]) 
 
 
 def _take_image(walk: Walk, root: str) -> bool:
-    """Take the version in ``imageName``. Return whether there is an image."""
+    """Import the PostgreSQL version from the tag of ``imageName``. Return whether an image is set."""
     if image := walk.text(root, "imageName"):
         tag = image.partition("@")[0].rpartition("/")[2].partition(":")[2]
         take_tag(walk.draft, walk.at(root, "imageName"), tag)
@@ -136,7 +139,11 @@ def _take_postgresql(walk: Walk, root: str) -> None:
 
 
 def _take_synchronous(walk: Walk, *path: str) -> None:
-    """Any N standbys is Patroni's quorum, the first N its synchronous mode; required durability is its strict mode."""
+    """Import CloudNativePG's ``synchronous`` section as the equivalent Patroni mode.
+
+    The method ``any`` becomes quorum commit, and ``first`` becomes synchronous mode. The mode is strict
+    unless ``dataDurability`` is ``preferred``.
+    """
     method = _choice(walk, ("any", "first"), *path, "method")
     durability = _choice(walk, ("required", "preferred", ""), *path, "dataDurability")
     number = whole_number(walk, *path, "number", least=1)
@@ -211,7 +218,8 @@ def _take_values(walk: Walk, name: str) -> None:
     poolers = range(len(walk.items("poolers")))
     if writers := [index for index in poolers if walk.text("poolers", index, "type") in ("", "rw")]:
         take_pooler(walk, "poolers", writers[0])
-    elif walk.get_unseen("pooler", "enabled") is True:  # the chart's only pooler, before it had a list
+    # older chart versions have a single ``pooler`` instead of a list
+    elif walk.get_unseen("pooler", "enabled") is True:
         take_pooler(walk, "pooler")
 
 

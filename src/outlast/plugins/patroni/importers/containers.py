@@ -1,4 +1,4 @@
-"""Reads containers of Patroni, Spilo and timescaledb-ha: their configuration, their variables and their store.
+"""Imports Patroni, Spilo and timescaledb-ha containers: their configuration, variables and DCS.
 
 Source: Patroni documentation, "Environment Configuration Settings"; Spilo's ENVIRONMENT.rst.
 """
@@ -72,7 +72,7 @@ class PatroniContainers:
     starts = _PROGRAM
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return a node of the cluster that its scope names."""
+        """Return the container's role as a Patroni node, or None if it does not appear to run Patroni."""
         source = _configuration(container)
         found = container.find(runs(_PROGRAM))
         variables = [value for key, value in container.env.items() if _NODE_VARIABLE.search(key)]
@@ -119,9 +119,10 @@ class PatroniContainers:
         )
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Take each node's configuration, then the variables that override it, then the members of the store."""
-        is_given = draft.claims["patroni"][0] > MANAGED  # a patroni.yml was given beside the project
-        if "spilo" in cluster.primary.labels:  # first, because the first default of a key holds
+        """Import each node's configuration, then the variables that override it, then the DCS members."""
+        is_given = draft.claims["patroni"][0] > MANAGED  # the user also passed a patroni.yml
+        # Set Spilo's defaults before Patroni's, because the first default for a key wins.
+        if "spilo" in cluster.primary.labels:
             draft.default(("patroni", "maximum_lag_on_failover"), _SPILO_LAG_BYTES, "Spilo's default")
             draft.default(("patroni", "postgresql", "use_pg_rewind"), value=True, reason="Spilo's default")
         unseen = []
@@ -145,7 +146,7 @@ class PatroniContainers:
 
 
 def _is_outside_raft(container: Container, project: Sequence[Container]) -> bool:
-    """Return whether a node runs Raft alone, while others of the project run it together."""
+    """Return whether a Raft node has no partners and is not in the other containers' partner lists."""
     partners = " ".join(other.variable("PATRONI_RAFT_PARTNER_ADDRS") or "" for other in project).strip()
     own = container.variable("PATRONI_RAFT_SELF_ADDR")
     return bool(
@@ -174,7 +175,7 @@ def _value(source: Source | None, key: str) -> str:
 
 
 def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
-    """Read a container's patroni.yml. Return whether all that Patroni gets is known."""
+    """Import a container's patroni.yml. Return False if the file is missing or is an unparsable template."""
     source = _configuration(container)
     is_spilo = "spilo" in container.labels
     if source is None and (not is_spilo or container.missing):
@@ -182,9 +183,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
     source = source or Source(container.at.file, "\n" * ((container.at.line or 1) - 1))
     lines = source.text.splitlines()
     if is_spilo and not re.search(r"(?m)^(bootstrap:|\{)", source.text):
-        lines.append(
-            "bootstrap: {dcs: {}}"
-        )  # Spilo merges the document into its own template, which has the section
+        lines.append("bootstrap: {dcs: {}}")  # Spilo's own template supplies this section
     is_template = False
     for number, line in enumerate(lines):
         if unfilled := ANY_PLACEHOLDER.search(line.partition("#")[0]):
@@ -193,14 +192,14 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
                 draft, lines, At(source.file, number + 1, line.partition(":")[0].strip()), unfilled
             )
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
-            lines[number] = ""  # the node has its name, and a variable overrides the scope
+            lines[number] = ""  # the node is already named, and a variable overrides the scope
     try:
         document = last_key_wins(replace(source, text="\n".join(lines)), draft)
     except ConfigError:
         if is_template:
             return False
         raise
-    importer = IMPORTERS["patroni"]  # a plugin may have put its own in place
+    importer = IMPORTERS["patroni"]  # a plugin may have replaced the built-in importer
     read = importer.read_node if isinstance(importer, ReadsNodes) else read_patroni
     read(document, source.file, draft, node)
     walk = Walk(document, draft, source.file)
@@ -221,7 +220,8 @@ def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[st
     """Blank a line that holds a placeholder, and warn if it may change a failover."""
     number, line = (at.line or 1) - 1, unfilled.string
     before, lines[number] = line[: unfilled.start()], ""
-    if not before.strip() and line[unfilled.end() :].strip() == ":":  # it names a section, such as a user's
+    # The placeholder is a section's name, such as a user name, so blank the whole section.
+    if not before.strip() and line[unfilled.end() :].strip() == ":":
         for below in range(number + 1, len(lines)):
             if lines[below][: len(before) + 1].strip():
                 break
@@ -280,7 +280,7 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
 
 
 def _compare_variables(draft: Draft, cluster: ContainerCluster) -> None:
-    """Record the variables that all nodes must agree on, and the role that their pg_hba rules must admit."""
+    """Record the variables that must match on all nodes, and the replication login that pg_hba must admit."""
     for container in cluster.nodes:
         with draft.copy_of("Patroni's variables", container.at):
             for key, value in container.env.items():
@@ -291,7 +291,8 @@ def _compare_variables(draft: Draft, cluster: ContainerCluster) -> None:
                     if container is not cluster.primary:
                         draft.accept(value.at, "the members of the DCS")
     user = cluster.primary.variable("PATRONI_REPLICATION_USERNAME")
-    if "spilo" not in cluster.primary.labels and (user or not draft.logins):  # Spilo writes its own rules
+    # Spilo generates its own pg_hba rules.
+    if "spilo" not in cluster.primary.labels and (user or not draft.logins):
         draft.logins.append(NeededLogin("replication", REPLICATION, str(user) if user else None))
 
 
@@ -308,7 +309,7 @@ def _report_unseen(draft: Draft, container: Container) -> None:
 
 
 def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
-    """Take the members of the store: the project's containers, or else the hosts that the nodes name."""
+    """Import the DCS members from the project's containers, or else from the hosts that the nodes list."""
     stated = [
         (match[1].lower(), value)
         for key, value in cluster.primary.env.items()
@@ -322,7 +323,7 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
         hosts = [host_and_port(host, 2379) for host in words_of(value.strip("[]"))]
         if store == "raft" and (own := cluster.primary.variable("PATRONI_RAFT_SELF_ADDR")):
             hosts.append(host_and_port(own))
-        # An unset variable leaves a host empty, but it is still a member.
+        # An unset variable leaves the host name empty, but the entry still counts as a member.
         draft.dcs = {f"{host or f'unset{n}'}:{port}": value.at for n, (host, port) in enumerate(hosts)}
         draft.accept(value.at, f"dcs: {len(draft.dcs)} (etcd members)", key=("dcs",))
     kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
@@ -370,7 +371,7 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
 
 
 def _take_colocated_store(draft: Draft, cluster: ContainerCluster) -> None:
-    """Take a member of etcd for each node whose container also runs one."""
+    """Add an etcd member for each database node whose container also runs etcd."""
     started = {
         f"{node.name}-etcd:2379": found.at
         for container, nodes in cluster.nodes.items()

@@ -1,4 +1,4 @@
-"""Patroni's dynamic configuration: what ``bootstrap.dcs`` seeds and ``patronictl show-config`` prints.
+"""Imports Patroni's dynamic configuration from ``bootstrap.dcs`` or ``patronictl show-config``.
 
 Source: Patroni's global_config.py and config.py.
 """
@@ -51,7 +51,11 @@ KEYS: Final = (
 
 
 def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
-    """Take the settings that Patroni keeps in the DCS. local: the ``postgresql`` section of the same node's file."""
+    """Import the dynamic configuration at ``path``, which Patroni keeps in the DCS.
+
+    Args:
+        local: The ``postgresql`` section of the same node's file, which overrides the dynamic configuration.
+    """
     draft, live = walk.draft, live_config(walk.draft)
     if live is not None and live.file != walk.at().file:
         walk.rest(
@@ -79,7 +83,7 @@ def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
 
 
 def defaults(draft: Draft) -> None:
-    """Apply Patroni's defaults where they differ from a lab's, or where the report names them."""
+    """Apply Patroni's and etcd's defaults that differ from a lab's, or that the import report must show."""
     draft.default(("sync",), "off", "Patroni's default")
     draft.default(("profile",), "default", "Patroni's default")
     draft.default(("patroni", "postgresql", "use_pg_rewind"), False, "Patroni's default")
@@ -163,7 +167,7 @@ def _is_quorum(key: str, value: JsonValue) -> bool:
 
 
 def timing(walk: Walk, settings: Mapped, *path: str) -> None:
-    """Take ttl, loop_wait and retry_timeout as Patroni would run with them: it adjusts them without an error."""
+    """Import the effective ttl, loop_wait and retry_timeout. Patroni adjusts values outside its limits."""
     draft, asked, stated = walk.draft, dict(DEFAULT_TIMING), {}
     for key in (key for key in DEFAULT_TIMING if key in settings):
         value, at = walk.get(*path, key), walk.at(*path, key)
@@ -201,7 +205,10 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
 
 
 def _spell_out_earlier_timing(draft: Draft, runs: Mapping[str, int]) -> bool:
-    """If an earlier file stated another timing, record all three of its keys so that they conflict with these."""
+    """Return whether an earlier file set timeouts that differ from ``runs``.
+
+    If so, all three earlier timeouts are recorded explicitly, so that the draft detects the conflict.
+    """
     taken = {key: draft.settings.get(("patroni", key)) for key in DEFAULT_TIMING}
     source = next(filter(None, (*taken.values(), draft.settings.get(("profile",)))), None)
     earlier = {key: found[0] if found else DEFAULT_TIMING[key] for key, found in taken.items()}

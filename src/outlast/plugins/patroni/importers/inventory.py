@@ -1,4 +1,4 @@
-"""Autobase (vitabaks): an Ansible inventory, as INI or YAML, and the variables of its groups.
+"""Imports an Autobase (vitabaks) Ansible inventory, in INI or YAML, and its group variables.
 
 Source: Autobase's role defaults and its templates of patroni.yml and haproxy.cfg.
 """
@@ -77,7 +77,7 @@ _POOL: Final[dict[str, tuple[str, JsonValue]]] = {
     "pgbouncer_default_pool_mode": ("pool_mode", "session"),
     "pgbouncer_max_prepared_statements": ("max_prepared_statements", None),
 }
-"""PgBouncer's name for each variable, and Autobase's default where it matters in a lab."""
+"""For each Autobase variable: the PgBouncer setting, and Autobase's default if it matters in a lab."""
 _CHECK: Final = {"inter": "inter", "fastinter": "fastinter", "fall": "fall", "rise_master": "rise"}
 _CHECK_DEFAULTS: Final[dict[str, JsonValue]] = {
     "inter": "3s",
@@ -92,7 +92,7 @@ _CHECK_DEFAULTS: Final[dict[str, JsonValue]] = {
 _DEFAULTS: Final[dict[Path, JsonValue]] = {
     ("sync",): "off",
     ("profile",): "default",
-    ("watchdog",): True,  # its mode is automatic, and it loads softdog
+    ("watchdog",): True,  # Autobase loads softdog, and its watchdog mode is automatic
     ("patroni", "postgresql", "use_pg_rewind"): True,
 }
 _DEFAULT: Final = "Autobase's default"
@@ -101,7 +101,7 @@ _OWN_VARIABLE: Final = (
     r"|with_haproxy_load_balancing|dcs_type)\s*:"
 )
 _NEED_PATRONI: Final = {"synchronous_mode", "dcs_type", "with_haproxy_load_balancing"}
-"""Variables that mean nothing without Patroni. Roles for any manager have names such as postgresql_version."""
+"""Autobase variables that imply Patroni. Names such as postgresql_version occur with any manager."""
 _OTHER_MANAGERS: Final = {
     "repmgr": r"repmgr",
     "Pgpool-II": r"pgpool",
@@ -109,7 +109,7 @@ _OTHER_MANAGERS: Final = {
     "Pacemaker": r"pacemaker|corosync",
     "Stolon": r"stolon",
 }
-"""What the names of other roles' variables and groups contain."""
+"""For each other cluster manager, a pattern that matches the variable and group names of its roles."""
 
 
 class InventoryImporter:
@@ -119,7 +119,7 @@ class InventoryImporter:
     rank = 40
 
     def fits(self, source: Source) -> bool:
-        """It has Autobase's groups or its variables, or lies where Ansible keeps variables."""
+        """Return whether the file has Autobase's groups or variables, or is under group_vars or host_vars."""
         text = source.text
         return bool(
             re.search(rf"^[ \t]*\[({'|'.join(GROUPS)})(:\w+)?\]", text, re.M)
@@ -129,10 +129,10 @@ class InventoryImporter:
         )
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take hosts as members, and variables as settings."""
+        """Import the hosts as cluster members, and the variables as settings."""
         file = FilePath(source.file).resolve()
         if any(FilePath(read).resolve() == file for read in {note.at.file for note in draft.notes}):
-            return  # it was read with its inventory, in Ansible's order
+            return  # the file was already read with its inventory, in Ansible's order of precedence
         top = {} if is_ini(source) else file_variables(source)
         if is_ini(source) or any(_is_group(variable.value) for variable in top.values()):
             variables = _read_inventory(source, draft)
@@ -175,7 +175,10 @@ def _claim_by_inventory(inventory: Inventory, variables: Variables, source: Sour
 
 
 def _is_for_other_manager(names: Collection[str], source: Source, draft: Draft) -> bool:
-    """Return whether variables or groups belong to another manager's role. Raises ConfigError without ``--system``."""
+    """Return whether the variable or group names belong to an Ansible role for another cluster manager.
+
+    In that case, raises ConfigError instead unless ``--system`` was given.
+    """
     managers = [name for name, pattern in _OTHER_MANAGERS.items() if re.search(pattern, " ".join(names))]
     if not managers or "patroni" in draft.claims:
         return False
@@ -189,7 +192,7 @@ def _is_for_other_manager(names: Collection[str], source: Source, draft: Draft) 
 
 
 def _read_inventory(source: Source, draft: Draft) -> Variables:
-    """Take the members, and return the primary's variables."""
+    """Import the inventory's members, and return the primary's variables."""
     inventory, beside, at = Inventory(source), FilePath(source.file).parent, At(source.file, None, "")
     hosts = inventory.hosts(*_PRIMARY) | inventory.hosts("replica", "postgres_cluster")
     if not hosts:
@@ -198,7 +201,8 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
             hint="specify the inventory that lists your servers, or their patroni.yml files",
         )
     lowest = read_variables([beside / "roles/common/defaults/main.yml"])
-    highest = read_variables([beside / "vars/main.yml"])  # the playbooks of releases before 2.2 load it
+    # the playbooks of Autobase before 2.2 load this file
+    highest = read_variables([beside / "vars/main.yml"])
     own = {host: lowest | inventory.variables(host) | highest for host in hosts}
     variables = next(iter(own.values()))
     _claim_by_inventory(inventory, variables, source, draft)
@@ -305,7 +309,7 @@ def _rule(settings: Settings, rule: Variable) -> str:
 
 
 def _patroni(settings: Settings, file: str) -> None:
-    """Read the variables that Autobase renders into patroni.yml as that file would be read."""
+    """Import the variables that Autobase renders into patroni.yml, using the readers for that file."""
     draft = settings.draft
     values = {path: variable for name, path in RENDERED.items() if (variable := settings.get(name))}
     for name, path in _PARAMETERS.items():
@@ -340,7 +344,7 @@ def _is_stated(draft: Draft, name: str) -> bool:
 
 
 def _service(settings: Settings, name: str, kind: str) -> bool:
-    """Add or remove a service as a variable says; return whether the cluster has it."""
+    """Add or remove a service according to the boolean variable ``name``. Return whether the cluster has it."""
     draft = settings.draft
     if wanted := settings.known(name):
         service = draft.service(kind, kind, wanted.at)

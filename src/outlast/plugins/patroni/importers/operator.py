@@ -1,4 +1,4 @@
-"""Manifests of Kubernetes operators: finds the cluster, and reads those that run Patroni (Zalando, Crunchy, Percona).
+"""Imports Kubernetes manifests of the Zalando, Crunchy, Percona and CloudNativePG operators.
 
 Source: the manifest references and the source of Zalando's postgres-operator, Spilo and Crunchy's PGO.
 """
@@ -46,24 +46,24 @@ _ZALANDO_KEYS: Final = (
     *("initdb", "pg_hba", "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "slots"),
     *("synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode"),
 )
-"""All that Zalando's operator passes on to Patroni."""
+"""The only keys of ``spec.patroni`` that Zalando's operator passes on to Patroni."""
 _SPILO_LAG_BYTES: Final = 33554432
 _CRUNCHY_TIMING: Final = {"ttl": ("leaderLeaseDurationSeconds", 30), "loop_wait": ("syncPeriodSeconds", 10)}
 _DYNAMIC: Final = ("patroni", "dynamicConfiguration")
 
 
 class OperatorImporter:
-    """Reads a cluster's manifest, also from a file or a list with other resources."""
+    """Reads a cluster's manifest, even from a file or list that also holds other resources."""
 
     name = "operator"
     rank = 30
 
     def fits(self, source: Source) -> bool:
-        """It has a resource of one of the operators."""
+        """Return whether the file contains a resource of a supported operator."""
         return _OURS.search(source.text) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take one cluster and its pooler."""
+        """Import one cluster and its pooler."""
         found = list(resources(source, _OURS, draft))
         chosen = _chosen([document for document in found if _is_cluster(document)], draft)
         if chosen is not None:
@@ -84,7 +84,7 @@ def _is_cluster(resource: Resource) -> bool:
 
 
 def _chosen(clusters: list[Resource], draft: Draft) -> Resource | None:
-    """Return the cluster to import, or None. Those with the same name are called NAMESPACE/NAME."""
+    """Return the cluster to import, or None. Clusters that share a name are selected as NAMESPACE/NAME."""
     uses = Counter(cluster.text("metadata", "name") for cluster in clusters)
     named: dict[str, Resource] = {}
     for cluster in clusters:
@@ -95,12 +95,12 @@ def _chosen(clusters: list[Resource], draft: Draft) -> Resource | None:
                 f"is a duplicate definition of cluster {shown(name)}", hint="remove one of the definitions"
             )
     if not named or (len(named) == 1 and draft.options.cluster not in (None, *named)):
-        return None  # another file may have it
+        return None  # the requested cluster may be in another file
     return named[draft.select({name: cluster.at for name, cluster in named.items()})]
 
 
 def _took_pooler(resource: Resource, cluster: Resource | None, draft: Draft) -> bool:
-    """Take a resource if it is the first Pooler for the cluster's writes."""
+    """Import a resource if it is the cluster's first read-write Pooler. Return whether it was imported."""
     if resource.text("kind") != "Pooler" or resource.text("spec", "type") not in ("", "rw"):
         return False
     owner = resource.text("spec", "cluster", "name")
@@ -130,7 +130,7 @@ def _take_cluster(resource: Resource, draft: Draft) -> None:
 
 
 def take_operator(draft: Draft, at: At) -> None:
-    """Take Patroni as the manager, with the defaults that all its operators share."""
+    """Select Patroni as the cluster manager, with the defaults that the Patroni operators share."""
     draft.claim("patroni", 9, at)
     draft.change(
         at,
@@ -143,7 +143,7 @@ def take_operator(draft: Draft, at: At) -> None:
 
 
 def _without(document: Document, path: tuple[str, ...], keys: Collection[str]) -> Document:
-    """Return a document whose mapping at path lacks some keys."""
+    """Return a copy of the document with ``keys`` removed from the mapping at ``path``."""
     mapping = lookup(document.data, *path)
     if not isinstance(mapping, dict):
         return document
@@ -152,7 +152,10 @@ def _without(document: Document, path: tuple[str, ...], keys: Collection[str]) -
 
 
 def _as_zalando_runs_it(resource: Resource, draft: Draft) -> Document:
-    """Drop the keys of ``spec.patroni`` that the operator does not know, and zeros, which it takes as unset."""
+    """Return the manifest without the ``spec.patroni`` keys that Zalando's operator ignores.
+
+    The operator ignores unknown keys, and treats a zero as unset.
+    """
     walk, path, dropped = Walk(resource.document, draft, resource.file), ("spec", "patroni"), []
     for key, value in walk.mapping(*path).items():
         if key not in _ZALANDO_KEYS:
@@ -207,7 +210,11 @@ def _zalando(walk: Walk, name: str) -> None:
 
 
 def as_crunchy_runs_it(resource: Resource, draft: Draft, root: tuple[str, ...] = ("spec",)) -> Document:
-    """Put into ``dynamicConfiguration`` what the operator overrides there, and drop what ``spec.config`` does."""
+    """Return the manifest with ``dynamicConfiguration`` adjusted as Crunchy's operator would adjust it.
+
+    The operator overrides ``ttl``, ``loop_wait`` and ``use_pg_rewind``. Parameters in ``spec.config`` take
+    precedence, so they are removed from ``dynamicConfiguration``.
+    """
     walk, document = Walk(resource.document, draft, resource.file), resource.document
     section = (*root, *_DYNAMIC)
     for key, (own_key, default) in _CRUNCHY_TIMING.items():
@@ -234,7 +241,7 @@ def _crunchy(walk: Walk, name: str) -> None:
 
 
 def take_instances(walk: Walk, name: str, *root: str) -> None:
-    """Take the pods of all of Crunchy's instance sets."""
+    """Import the pods of all of Crunchy's instance sets as nodes."""
     draft, sets = walk.draft, range(len(walk.items(*root, "instances")))
     counts = [whole_number(walk, *root, "instances", index, "replicas") for index in sets]
     if not counts and not draft.nodes and draft.options.nodes is None:
@@ -244,7 +251,7 @@ def take_instances(walk: Walk, name: str, *root: str) -> None:
 
 
 def take_crunchy_settings(walk: Walk, *root: str) -> None:
-    """Take what a PostgresCluster's spec and a chart's values have in common."""
+    """Import the settings that a PostgresCluster's spec and the PGO chart's values have in common."""
     draft = walk.draft
     _take_major(walk, *root, "postgresVersion")
     for own_key, _ in _CRUNCHY_TIMING.values():
@@ -264,7 +271,7 @@ def take_crunchy_settings(walk: Walk, *root: str) -> None:
 
 
 def take_crunchy_pooler(walk: Walk, *path: str) -> None:
-    """Take a section for Crunchy's PgBouncer, if it runs one."""
+    """Import Crunchy's PgBouncer section at ``path``, unless it is absent or has zero replicas."""
     draft = walk.draft
     if walk.get_unseen(*path) is not None and whole_number(walk, *path, "replicas") != 0:
         take_pooler(walk, walk.at(*path), "session", *path, "config", "global", "pool_mode")
@@ -281,7 +288,12 @@ def _take_major(walk: Walk, *path: str) -> None:
 
 
 def take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
-    """Add a PgBouncer. mode_path: where its pool mode may be stated."""
+    """Add a PgBouncer, and an HAProxy that stands in for the Kubernetes Service.
+
+    Args:
+        default_mode: The operator's default pool mode.
+        mode_path: The key path at which the manifest may set the pool mode.
+    """
     draft = walk.draft
     draft.service("haproxy", "haproxy", at)
     draft.service("pgbouncer", "pgbouncer", at)

@@ -1,4 +1,4 @@
-"""patroni.yml: one node's configuration. Several of them are one cluster.
+"""Imports patroni.yml. Each file describes one node, and the files together describe a cluster.
 
 Source: Patroni documentation, "YAML Configuration Settings"; its config.py, tags.py and watchdog/base.py.
 """
@@ -55,14 +55,18 @@ class PatroniImporter:
     rank = 10
 
     def fits(self, source: Source) -> bool:
-        """A scope or a bootstrap.dcs, or two other sections that only Patroni has together."""
+        """Return whether the file looks like a patroni.yml rather than a Compose file.
+
+        It must have a ``scope``, a ``bootstrap.dcs``, or two of ``bootstrap``, ``postgresql`` and
+        ``restapi``.
+        """
         top = set(re.findall(r"^([a-z0-9_]+):", source.text, re.M))
         sections = top & {"bootstrap", "postgresql", "restapi"}
         seeds_dcs = "bootstrap" in top and re.search(r"^\s+dcs:", source.text, re.M) is not None
         return "services" not in top and ("scope" in top or len(sections) > 1 or seeds_dcs)
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take one node, and what it says of the cluster."""
+        """Import one node and its cluster-wide settings, or a dynamic configuration if the file holds one."""
         document = last_key_wins(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)
@@ -70,18 +74,23 @@ class PatroniImporter:
             read_patroni(document, source.file, draft)
 
     def read_node(self, document: Document, file: str, draft: Draft, node: DraftNode | None) -> None:
-        """Take the configuration of a container."""
+        """Import the patroni.yml that was found in a container."""
         read_patroni(document, file, draft, node)
 
 
 def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | None = None) -> None:
-    """Read a document of Patroni's. node: whose it is, where that is known; else it says so itself."""
+    """Import a parsed patroni.yml.
+
+    Args:
+        node: The node to which the document belongs. If it is None, the document's own name and address
+            identify the node.
+    """
     walk = Walk(document, draft, file)
     draft.claim("patroni", 9, walk.at())
     scope(walk)
     is_complete = node is None
     node = node or _node(walk)
-    # Whichever node starts first seeds the DCS, so all files that have this section must agree.
+    # Whichever node starts first initialises the DCS, so all files with a bootstrap section must agree.
     with draft.copy_of("bootstrap" if walk.get_unseen("bootstrap") else "no bootstrap", walk.at()):
         dynamic(walk, "bootstrap", "dcs", local=walk.mapping("postgresql"))
         _bootstrap(walk)
@@ -110,7 +119,7 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
 def _defaults(walk: Walk) -> None:
     draft = walk.draft
     in_dcs = "stored in the DCS; also import the output of patronictl show-config"
-    if walk.get_unseen("bootstrap"):  # nodes without this section wait for one that has it
+    if walk.get_unseen("bootstrap"):  # nodes without a bootstrap section wait for a node that has it
         draft.supply(in_dcs)
     elif live_config(draft) is None:
         for fact in (Fact.SYNC, Fact.TIMING):
@@ -124,7 +133,7 @@ def _defaults(walk: Walk) -> None:
 
 
 def _cluster_of(walk: Walk) -> str:
-    """Return the name by which --cluster selects the file. Each group of Citus workers is a cluster."""
+    """Return the cluster name that ``--cluster`` matches. Each Citus worker group is a separate cluster."""
     name, group = walk.text("scope"), walk.get_unseen("citus", "group")
     if "{" in name or "$" in name:
         return ""
@@ -132,7 +141,10 @@ def _cluster_of(walk: Walk) -> str:
 
 
 def _is_selected(walk: Walk) -> bool:
-    """Return whether the file belongs to the cluster to import. Raises ConfigError if that is not settled."""
+    """Return whether the file belongs to the cluster to import.
+
+    Raises ConfigError if the files describe several clusters and ``--cluster`` was not given.
+    """
     draft, name, at = walk.draft, _cluster_of(walk), walk.at("scope")
     if not name:
         return True
@@ -149,7 +161,7 @@ def _is_selected(walk: Walk) -> bool:
 
 
 def scope(walk: Walk) -> None:
-    """Take the cluster's name."""
+    """Import ``scope`` as the cluster's name."""
     name = _cluster_of(walk)
     if clean := cluster_name(name):
         walk.draft.take(
@@ -215,7 +227,7 @@ def _citus(walk: Walk) -> None:
 
 
 def _misplaced(walk: Walk) -> None:
-    """Warn about dynamic settings where Patroni does not look for them, which is a common mistake."""
+    """Warn about dynamic settings in a section where Patroni ignores them, which is a common mistake."""
     shared = ("bootstrap", "dcs", "postgresql")
     sections = (
         (),
@@ -293,7 +305,7 @@ def _bootstrap(walk: Walk) -> None:
 
 
 def initdb(walk: Walk, *path: str) -> None:
-    """Take options of initdb, written as a list or a mapping."""
+    """Import the options of initdb, written as a list or a mapping."""
     options = walk.get(*path)
     entries: list[tuple[str | int, JsonValue]] = []
     if isinstance(options, list):
@@ -332,7 +344,10 @@ def _server(walk: Walk) -> None:
 
 
 def _version_from_paths(walk: Walk) -> None:
-    """The binaries decide the version. A data directory may keep its name over an upgrade, so it is only a hint."""
+    """Import PostgreSQL's version from ``bin_dir``.
+
+    ``data_dir`` and ``config_dir`` only supply a default, because they may keep their names after an upgrade.
+    """
     for path in (("postgresql", "bin_dir"), ("bootstrap", "dcs", "postgresql", "bin_dir")):
         if _PATH_VERSION.search(str(walk.get_unseen(*path))):
             version(walk, walk.text(*path), *path)
@@ -352,14 +367,14 @@ def _version_from_paths(walk: Walk) -> None:
 
 
 def version(walk: Walk, text: str, *path: str) -> None:
-    """Take PostgreSQL's major version from a path such as /usr/lib/postgresql/16/bin."""
+    """Import PostgreSQL's major version from a path such as /usr/lib/postgresql/16/bin."""
     match = _PATH_VERSION.search(text)
     number = next(filter(None, match.groups()), None) if match else None
     take_version(walk.draft, number, walk.at(*path))
 
 
 def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue) -> None:
-    """Give a node a tag, with the meaning that Patroni gives its value."""
+    """Import one tag of a node, interpreting its value as Patroni does."""
     if isinstance(value, dict | list) or value is None or value == "":
         draft.leave_out(
             at,
@@ -395,7 +410,7 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
 
 
 def watchdog(walk: Walk) -> None:
-    """Take whether a watchdog guards the primary."""
+    """Import the ``watchdog`` section: whether the watchdog is on, and its safety margin."""
     if walk.mapping("watchdog"):
         at, mode = walk.at("watchdog", "mode"), walk.get("watchdog", "mode")
         mode = "automatic" if mode is None else mode
@@ -421,7 +436,7 @@ def watchdog(walk: Walk) -> None:
 
 
 def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
-    """Take a value of ``watchdog.mode``."""
+    """Import a value of ``watchdog.mode``."""
     why = (
         "the lab provides a watchdog device and sets mode to required"
         if str(mode).lower().startswith("auto")

@@ -1,4 +1,4 @@
-"""Values of Crunchy's chart postgrescluster and Percona's pg-db, which both render a manifest for PGO.
+"""Imports the Helm values of Crunchy's postgrescluster and Percona's pg-db charts for the PGO operator.
 
 Source: the templates of the two charts.
 """
@@ -27,7 +27,10 @@ _PERCONA_NODES: Final = 3
 
 
 def _matches(values: Values, chart: str) -> bool:
-    """Other charts wrap the operator too, with keys of their own, so a version alone is not enough."""
+    """Return whether the values belong to one of the two charts.
+
+    ``postgresVersion`` is not proof, because other charts for the operator use it with different keys.
+    """
     instances = values.get("instances")
     if not isinstance(instances, list | None):
         return False
@@ -39,7 +42,7 @@ def _matches(values: Values, chart: str) -> bool:
 
 
 def _prepare(resource: Resource, draft: Draft) -> Document:
-    """Drop the parameters under ``config``, which neither chart passes on, and do what the operator does."""
+    """Return the values as the operator applies them, without ``config.parameters``, which both charts ignore."""
     document = resource.document
     if lookup(document.data, "config", "parameters"):
         at = Walk(document, draft, resource.file).at("config", "parameters")

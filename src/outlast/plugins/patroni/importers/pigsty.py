@@ -1,4 +1,4 @@
-"""Pigsty: an Ansible inventory in which each host with a ``pg_cluster`` is a Patroni node.
+"""Imports a Pigsty inventory, in which each host with a ``pg_cluster`` is a Patroni node.
 
 Source: the defaults of Pigsty's role pgsql and its templates of patroni.yml, releases 2 to 4.
 """
@@ -43,7 +43,10 @@ _PLANS: Final[dict[str, list[JsonValue]]] = {
     "safe": [60, 10, 20, 45, 10, "3s", "1500ms", "3s", 3, 3],
     "wide": [120, 20, 30, 95, 15, "4s", "2s", "4s", 3, 3],
 }
-"""The values of _TIMING, the watchdog's margin, and the values of _CHECKS."""
+"""Pigsty's ``pg_rto`` plans, by name.
+
+Each list holds the values for ``_TIMING``, then the watchdog's safety margin, then those for ``_CHECKS``.
+"""
 _SHARED: Final[dict[Path, JsonValue]] = {
     ("sync",): "off",
     ("patroni", "failsafe_mode"): True,
@@ -53,7 +56,7 @@ _SHARED: Final[dict[Path, JsonValue]] = {
     ("postgresql", "parameters", "wal_level"): "logical",
     ("postgresql", "parameters", "hot_standby_feedback"): "on",
 }
-"""What all of Pigsty's templates set, of the settings that matter in a failure."""
+"""The settings that all of Pigsty's templates share and that matter during a failure."""
 
 
 class PigstyImporter:
@@ -63,12 +66,12 @@ class PigstyImporter:
     rank = 35
 
     def fits(self, source: Source) -> bool:
-        """It is an inventory that names a pg_cluster."""
+        """Return whether the file sets both ``pg_cluster`` and ``pg_role``."""
         text = re.sub(r"#.*", "", source.text)
         return all(re.search(rf"\b{word}\s*[:=]", text) for word in ("pg_cluster", "pg_role"))
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the selected cluster. Raises ConfigError if the inventory has none."""
+        """Import the selected cluster. Raises ConfigError if the inventory defines no cluster."""
         inventory = Inventory(source)
         hosts = _selected_hosts(inventory, draft, source.file)
         settings = next(iter(hosts.values()))[1]
@@ -137,7 +140,7 @@ def _node(settings: Settings, host: str, at: At) -> None:
 
 
 def _release(settings: Settings) -> int:
-    """Return Pigsty's major release. An inventory that names none is older if its pg_rto is in seconds."""
+    """Return Pigsty's major release. Without a ``version``, a numeric ``pg_rto`` implies release 3."""
     version, rto = settings.get("version"), settings.get("pg_rto")
     if version and (match := re.match(r"v?(\d{1,3})\.", str(version.value))):
         settings.draft.accept(version.at, f"selects the defaults of Pigsty {match[1]}")
@@ -168,7 +171,7 @@ def _cluster(settings: Settings, release: int) -> None:
     conf, watchdog = settings.get("pg_conf"), settings.known("patroni_watchdog_mode")
     is_critical = conf is not None and conf.value == "crit.yml"
     if conf and is_critical and release >= _PLANS_SINCE:
-        take_watchdog(draft, conf.at, "automatic")  # this template replaces off
+        take_watchdog(draft, conf.at, "automatic")  # crit.yml turns the watchdog on even if its mode is off
     elif watchdog:
         take_watchdog(draft, watchdog.at, watchdog.value)
     if (checksums := settings.known("pg_checksum")) and not is_critical:
@@ -176,7 +179,7 @@ def _cluster(settings: Settings, release: int) -> None:
 
 
 def _plan(settings: Settings, release: int) -> list[JsonValue]:
-    """Return the timing that pg_rto stands for, in the form of _PLANS."""
+    """Return the timeouts and health checks that ``pg_rto`` selects, as a list like those in ``_PLANS``."""
     rto, own_plans = settings.known("pg_rto"), settings.known("pg_rto_plan")
     if release < _PLANS_SINCE:
         seconds = parse_int(rto.value) if rto else 30

@@ -1,6 +1,7 @@
-"""The ``postgresql`` section, which Patroni reads both in the DCS and in each node's own file.
+"""Imports the ``postgresql`` section, which appears both in the DCS and in each node's patroni.yml.
 
 A node's own value wins, except for ``use_slots`` and the parameters that must be equal on all nodes.
+
 Source: Patroni's config.py and postgresql/config.py.
 """
 
@@ -24,7 +25,10 @@ from outlast.plugins.postgres.importers.walk import Mapped, Walk
 from outlast.plugins.postgres.servers.access import REPLICATOR
 
 LIVE_CLAIM: Final = 99
-"""The strength with which the live configuration claims Patroni. Readers that run later recognise it by this."""
+"""The strength of the claim that the cluster runs Patroni, when made by the live configuration.
+
+No other file uses this value, so later importers use it to detect that a live configuration was read.
+"""
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
 _DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
@@ -60,7 +64,11 @@ def is_template(value: JsonValue) -> bool:
 
 
 def shared_section(walk: Walk, *path: str, local: Mapped | None = None) -> None:
-    """Take the section in the DCS. local: the section in the same file that overrides it."""
+    """Import the ``postgresql`` section of the dynamic configuration.
+
+    Args:
+        local: The node's own ``postgresql`` section from the same file, which takes precedence.
+    """
     local = local or {}
     own = local.get("parameters")
     overridden = {name.lower() for name in own if not _is_dcs_only(name)} if isinstance(own, dict) else set()
@@ -73,7 +81,7 @@ def shared_section(walk: Walk, *path: str, local: Mapped | None = None) -> None:
 
 
 def local_section(walk: Walk) -> None:
-    """Take the section in a node's own file."""
+    """Import the ``postgresql`` section of a node's patroni.yml."""
     _warn_if_nodes_differ(walk)
     _options(walk, ("postgresql",), Precedence.OVERRIDE)
     _parameters(walk, ("postgresql", "parameters"), Precedence.OVERRIDE, ())
@@ -85,7 +93,7 @@ def local_section(walk: Walk) -> None:
 
 
 def live_config(draft: Draft) -> At | None:
-    """Return where the live dynamic configuration was read, None if it was not."""
+    """Return the location of the live dynamic configuration, or None if none was imported."""
     strength, at = draft.claims.get("patroni", (0, None))
     return at if strength == LIVE_CLAIM else None
 
@@ -100,8 +108,11 @@ def _is_dcs_only(name: str) -> bool:
 
 
 def _dcs_only_rule(name: str) -> _Rule | None:
-    """Return Patroni's default, its validator and the first version, for a parameter that only the DCS may set."""
-    with kept_umask():  # here: recognising a file's format does not need it
+    """Return Patroni's rule for a parameter that only the DCS may set, or None for other parameters.
+
+    The rule holds the default, the validator and the first PostgreSQL version that has the parameter.
+    """
+    with kept_umask():  # imported lazily: detecting a file's format does not need Patroni
         from patroni.postgresql.config import ConfigHandler
 
     rule: _Rule | None = ConfigHandler.CMDLINE_OPTIONS.get(name)
@@ -139,10 +150,10 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
 
 
 def _is_harmless(key: str, value: JsonValue) -> bool:
-    """Return whether the lab does the same in a failure without one of ``_POSTGRESQL``."""
+    """Return whether the lab can omit this ``_POSTGRESQL`` setting without changing how it handles failures."""
     if key.startswith("create_replica_method"):
         return value == ["basebackup"]
-    if key == "basebackup":  # these only change how long a copy takes
+    if key == "basebackup":  # the options accepted below only affect a copy's speed and logging
         options = value if isinstance(value, list) else [value]
         names = {
             str(name) for option in options for name in (option if isinstance(option, dict) else [option])
@@ -159,7 +170,10 @@ def _is_harmless(key: str, value: JsonValue) -> bool:
 
 
 def _custom_conf(draft: Draft, at: At, target: str) -> None:
-    """Take the file that Patroni includes at the top of postgresql.conf. Its own parameters override that file's."""
+    """Import the ``custom_conf`` file, which Patroni includes at the top of postgresql.conf.
+
+    The parameters in Patroni's configuration override those in the file.
+    """
     for source in included(draft, at, target, []):
         lines = read_conf(source, draft)
         for name, line in lines.items():
@@ -210,20 +224,20 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
 
 
 def hand_set_sync(draft: Draft) -> At | None:
-    """Return the synchronous_standby_names that decided the synchronous mode so far, if one did."""
+    """Return the location of ``synchronous_standby_names`` if it set the draft's ``sync`` mode, or None."""
     _, at = draft.settings.get(("sync",), (None, None))
     return at if at is not None and STANDBY_NAMES in at.key.lower() else None
 
 
 def retract_sync(draft: Draft, why: str) -> None:
-    """Remove the synchronous settings that were taken so far."""
+    """Remove the synchronous settings that were imported so far."""
     for key in ("sync", "sync_strict", "sync_standbys"):
         if (key,) in draft.settings:
             draft.retract((key,), why, harmless=True)
 
 
 def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) -> None:
-    """Patroni passes synchronous_standby_names on to PostgreSQL only while synchronous_mode is off."""
+    """Import ``synchronous_standby_names``, which Patroni honours only while ``synchronous_mode`` is off."""
     mode, _ = draft.settings.get(("sync",), ("off", None))
     earlier, names = hand_set_sync(draft), str(value or "").strip()
     if mode != "off" and earlier is None:
@@ -248,7 +262,7 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
 
 
 def _warn_if_nodes_differ(walk: Walk) -> None:
-    """A lab gives all servers the same parameters, so warn about one that only some nodes set."""
+    """Warn about a durability parameter that only some nodes set, since a lab applies it to all nodes."""
     draft, file = walk.draft, walk.at().file
     others = {note.at.file for note in draft.notes if note.at.key == "name"} - {file}
     own = walk.mapping("postgresql", "parameters")
@@ -268,7 +282,7 @@ def _warn_if_nodes_differ(walk: Walk) -> None:
 
 
 def hba(walk: Walk, *path: str) -> None:
-    """Take pg_hba lines."""
+    """Import the pg_hba rules at ``path``."""
     lines = walk.items(*path)
     name = walk.get_unseen("postgresql", "authentication", "replication", "username")
     take_hba(

@@ -1,4 +1,4 @@
-"""The output of ``patronictl show-config``: the live dynamic configuration, which replaces ``bootstrap.dcs``."""
+"""Imports the output of ``patronictl show-config``, the live settings that supersede ``bootstrap.dcs``."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ class ShowConfigImporter:
     """Reads what ``patronictl show-config`` prints, or the same as JSON from the REST API's ``/config``."""
 
     name = "patronictl"
-    rank = 5  # before every reader of a bootstrap.dcs
+    rank = 5  # must run before every importer that reads bootstrap.dcs
 
     def fits(self, source: Source) -> bool:
-        """Dynamic settings at the top, and no section of a node's own file."""
+        """Return whether the file has dynamic settings at its top level, and no node-specific sections."""
         if source.text.lstrip().startswith("{"):
             keys = set(re.findall(r'"(\w+)"\s*:', source.text)) - {"name"}
         else:
             keys = set(re.findall(r"^(\w+):", source.text, re.M))
-        # Autobase's variables share the names of the synchronous settings.
+        # Exclude Autobase's variable files, which use the same names for the synchronous settings.
         is_ansible = any(key.startswith(("patroni_", "postgresql_", "ansible_")) for key in keys)
         is_certain = any(not key.startswith("synchronous_") for key in keys & {*KEYS, "postgresql"})
         return is_dynamic_config(keys) and is_certain and not is_ansible and keys != {"ttl"}
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the settings that the cluster runs with."""
+        """Import the file as the cluster's live dynamic configuration."""
         read_live_config(source.yaml(), source.file, draft)
 
 
@@ -45,7 +45,7 @@ def is_dynamic_config(keys: Collection[str]) -> bool:
 
 
 def read_live_config(document: Document, file: str, draft: Draft) -> None:
-    """Take a live configuration. Raises ConfigError if another was read, since a cluster has only one."""
+    """Import the live dynamic configuration. Raises ConfigError for a second one, or for a node's file."""
     walk = Walk(document, draft, file)
     if (earlier := live_config(draft)) is not None:
         raise walk.at().error(

@@ -1,4 +1,4 @@
-"""The DCS that a node's file names. A lab always runs etcd."""
+"""Imports the DCS settings of a patroni.yml. A lab runs etcd, whichever DCS the file configures."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ _MEMBER_KEYS: Final = {
 
 
 def store(walk: Walk, node: DraftNode | None = None) -> None:
-    """Take the members of the DCS. node: whose file it is."""
+    """Import the members of the DCS.
+
+    Args:
+        node: The node to which the file belongs. Its address replaces a lone loopback endpoint.
+    """
     draft = walk.draft
     kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]
     for other in kinds[1:]:

@@ -48,7 +48,7 @@ class VirtualCluster:
 
     @property
     def as_real(self) -> Cluster:
-        """This object typed as a ``Cluster``, for the functions of real faults that only select hosts and rules."""
+        """This object cast to ``Cluster``, for the helpers of real faults that only select hosts and rules."""
         return cast("Cluster", self)
 
     def processes(self, host: str) -> dict[str, VirtualProcess]:
@@ -94,7 +94,7 @@ class VirtualCluster:
         return ClusterView(False, primary.name if primary else None, self.nodes())
 
     def nodes(self) -> tuple[NodeView, ...]:
-        """Return each node as a real cluster's view shows it."""
+        """Return a ``NodeView`` of each node, as a real cluster would report it."""
         world, primary = self.world, self.world.primary()
         states = world.replication.sync_states(primary).items() if primary else ()
         sync = {stream.standby.name: state for stream, state in states}

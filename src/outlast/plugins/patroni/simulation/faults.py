@@ -97,7 +97,7 @@ class AimedFault:
         return lambda: set_paused(is_paused=False)
 
     def process_stop(self) -> Heal:
-        """Send SIGTERM. It also reaches WAL senders, so the standbys miss the shutdown checkpoint."""
+        """Send SIGTERM. For PostgreSQL, it also stops the WAL senders, so standbys miss the shutdown checkpoint."""
         cluster, world, processes = self.cluster, self.cluster.world, self._processes()
         for process in processes:
             if process.host not in cluster.daemons:
@@ -121,7 +121,7 @@ class AimedFault:
     dcs_pause = process_pause
 
     def net_partition(self) -> Heal:
-        """Apply the rules that the real fault would."""
+        """Block the same traffic as the real ``net_partition`` fault."""
         partitions = self.cluster.world.network.partitions
         rules = NetPartition().rules(self.cluster.as_real, self.targets, self.params, self.rng)
         partitions.append(rules)

@@ -54,7 +54,8 @@ def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
         "scope": own["scope"],
         "retry_timeout": config["retry_timeout"],
     }
-    for script in ("callbacks", "pre_promote", "before_stop"):  # limits.warnings reports these
+    # Scripts are not simulated; limits.warnings tells the user.
+    for script in ("callbacks", "pre_promote", "before_stop"):
         config["postgresql"].pop(script, None)
     config["restapi"] = {"connect_address": f"{node.address}:{settings.REST_PORT}"}
     config["postgresql"] |= {"connect_address": f"{node.address}:5432", "data_dir": "data", "bin_name": {}}
@@ -69,7 +70,7 @@ def can_rewind(spec: ClusterSpec) -> bool:
 
 
 def first_model(spec: ClusterSpec) -> ClusterModel:
-    """Return the initial state, as a lab hands it to Patroni: all standbys stream from the primary."""
+    """Return the model's initial state. As in a new lab, all standbys stream from the primary."""
     primary, site = spec.primary().name, sites(spec)[0]
     parameters = {node.name: server_parameters(settings.as_run_on(spec, node)) for node in spec.nodes}
     dynamic = settings.dynamic_document(spec, settings.timing(spec))

@@ -154,7 +154,7 @@ def usual_faults(spec: ClusterSpec) -> tuple[TimelineEntry, ...]:
 
 
 def checked_plan(drill: DrillSpec, spec: ClusterSpec) -> tuple[PlannedInjection, ...]:
-    """Return a drill's steps. Raises ConfigError if one is not modelled, or a real drill would reject it."""
+    """Return a drill's steps. Raises ConfigError if a step is not modelled or would be invalid on a real lab."""
     check_targets(drill, spec)
     if drill.fast_forward:
         raise _refusal(

@@ -31,7 +31,7 @@ def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[in
 
 
 def outage_s(acked: Sequence[Writes], survivors: Sequence[int], begin: float, end: float) -> float:
-    """Return the longest time that the clients which follow the primary waited for an ack of a surviving write."""
+    """Return the longest wait, in seconds, of the primary-following clients for a write that survived."""
     longest_s, asked = 0.0, begin
     for writes, count in zip(acked, survivors, strict=True):
         if count and writes.worker.node is None:

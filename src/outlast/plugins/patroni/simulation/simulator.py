@@ -28,7 +28,7 @@ from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
 
 _ADOPTION_S: Final = 0.6
-"""The time by which each Patroni has adopted its server and finished its first HA cycle."""
+"""The seconds after which each Patroni has adopted its server and finished its first HA cycle."""
 
 
 def obstacle(spec: ClusterSpec) -> str | None:
@@ -50,7 +50,7 @@ def simulator(spec: ClusterSpec) -> Iterator[Simulator]:
 
 
 class PatroniSimulator:
-    """Runs one drill at a time, in the caller's thread."""
+    """Simulates drills on a Patroni cluster, one at a time, in the caller's thread."""
 
     not_modelled = limits.NOT_MODELLED
 
@@ -150,7 +150,10 @@ class PatroniSimulator:
 
 
 def _check_partitions(cluster: VirtualCluster, plan: Sequence[PlannedInjection]) -> None:
-    """Raise ConfigError for invalid partition parameters. During the run, they would not count as a user error."""
+    """Raise ConfigError for invalid partition parameters before the run starts.
+
+    During the run, such an error would only be recorded as a fault that did not take effect.
+    """
     for step in plan:
         if step.fault == "net_partition":
             targets = cluster.targets(step.on, step_rng(0, 0)) or (cluster.spec.primary().name,)

@@ -29,7 +29,7 @@ from outlast.timeout_scaling import scaled
 
 D, E = "pg-node-4", "pg-node-5"
 GROUP: Final = {A: 0, B: 0, C: 1, D: 1, E: 2}
-"""Group 0 is the coordinator."""
+"""The Citus group of each node. Group 0 is the coordinator."""
 FIRST_LEADERS: Final = (A, C, E)
 SCOPE: Final = "citus"
 INSERT_EVERY_S: Final = 0.01
@@ -162,7 +162,10 @@ async def _citus_lost_worker(script: PatroniScript) -> None:
 
 
 _WITH_CITUS: Final = ("sync=on", "postgresql.parameters.shared_preload_libraries=citus")
-"""Preloading citus makes Outlast reject a PostgreSQL build without it before a lab is created."""
+"""The settings of the Citus checks.
+
+Because citus is preloaded, Outlast rejects a PostgreSQL build that lacks it before creating a lab.
+"""
 
 CHECKS: Final = (
     check(_citus_coordinator, "nodes=4", *_WITH_CITUS, needs=[CITUS_SECONDARIES]),

@@ -24,7 +24,7 @@ from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import scaled_deadline_ns
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
-"""The node names. A is the initial primary."""
+"""The node names. ``A`` is the initial primary."""
 TABLE: Final = "outlast_suite_patroni"
 LOOPS: Final = 5
 """If Patroni has not acted within this many HA cycles, a check assumes that it never will."""
@@ -57,7 +57,7 @@ class PatroniScript:
         return [row[0] for row in await queries.ask_above(self.stage, node, query)]
 
     async def answers(self, claim: str, node: str, query: str, *values: object) -> None:
-        """Wait until a query gives these values."""
+        """Wait until a query on ``node`` returns ``values`` in its first column, and record ``claim``."""
         await self.sees(claim, lambda: self.sql(node, query), list(values))
 
     async def leads(self, node: str | None, *, for_s: float = 0.0) -> None:
@@ -109,7 +109,7 @@ class PatroniScript:
             await self.answers(f"{node} has every row", node, f"SELECT id FROM {TABLE} ORDER BY 1", *ids)
 
     async def write(self, node: str, statement: str) -> None:
-        """Commit a statement as the application."""
+        """Run and commit a statement as the application user."""
         await queries.write(self.stage, node, (statement, ()))
 
     async def logs(self, node: str, words: str, log: str = "patroni") -> None:

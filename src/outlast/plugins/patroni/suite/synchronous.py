@@ -65,7 +65,8 @@ async def _commit_waits_for_a(script: PatroniScript, kind: str = "sync") -> None
         await script.cluster.start_node(A)
         await script.waits_for(B, A, kind=kind)
     finally:
-        await asyncio.gather(commit, return_exceptions=True)  # bounded by its statement_timeout
+        # the commit's statement_timeout limits this wait
+        await asyncio.gather(commit, return_exceptions=True)
     await script.replicates(B, A)
 
 
@@ -136,7 +137,8 @@ async def _strict_quorum(script: PatroniScript) -> None:
 _STRICT_QUORUM: Final = (
     "sync=quorum",
     "patroni.synchronous_mode_strict=true",
-    tagged("", "nosync: true, nofailover: true"),  # a node outside the quorum can still win the others' votes
+    # nosync is not enough, because a node outside the quorum can still win the other nodes' votes.
+    tagged("", "nosync: true, nofailover: true"),
 )
 
 CHECKS: Final = (

@@ -53,7 +53,7 @@ class ServerConfigHandler:
         self._upstream = self._server.settings.upstream if self._server.in_recovery else None
 
     def reload_config(self, _config: object, sighup: bool = False) -> None:
-        """In strict mode, make an adopted primary wait for a standby if it names none yet."""
+        """In strict mode, set a placeholder ``synchronous_standby_names`` if it is unset, so that commits wait."""
         modes = self._global_config
         if modes.is_synchronous_mode and modes.is_synchronous_mode_strict and self._standby_names is None:
             self.set_synchronous_standby_names(self._strict_placeholder)
@@ -98,7 +98,7 @@ class ServerConfigHandler:
         return self._server.has_standby_signal
 
     def write_pgpass(self, _login: object) -> dict[str, str]:
-        """Return the environment for pg_rewind, which needs none here."""
+        """Return the extra environment variables for pg_rewind. The simulation needs none."""
         return {}
 
     def format_dsn(self, options: Mapping[str, str]) -> str:

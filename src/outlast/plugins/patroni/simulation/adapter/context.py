@@ -20,7 +20,7 @@ def nothing(*_args: object, **_kwargs: object) -> None:
 
 
 class NodeProcesses(Protocol):
-    """What the adapters need from a node's Patroni: its process, its REST API (while listening) and its watchdog."""
+    """The parts of a node that the adapters use: Patroni's process, its REST API and its watchdog."""
 
     process: VirtualProcess
     api: Any
@@ -32,8 +32,8 @@ class Context:
 
     Attributes:
         hosts: The host name for each address.
-        expected: The exceptions that Patroni also sees on a real cluster. Any other is a bug in the
-            simulation.
+        expected: The exception types that Patroni also sees on a real cluster. Any other exception is a bug
+            in the simulation.
         log: Patroni's log, or None if logging is off.
     """
 
@@ -88,7 +88,7 @@ class Context:
 
 
 class PatroniLog:
-    """Replaces Patroni's logger. Patroni logs most exceptions and continues, so they are checked here."""
+    """Replaces Patroni's logger, and fails the run on an unexpected exception that Patroni only logs."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -101,12 +101,12 @@ class PatroniLog:
             context.log.append((context.clock.now, context.node, text))
 
     def warning(self, message: object, *args: object, **_options: object) -> None:
-        """Check the exception that is being handled, and record the line."""
+        """Record the line, and fail the run if the exception being handled is unexpected."""
         self._context.check(sys.exc_info()[1])
         self.info(message, *args)
 
     def debug(self, _message: object, *_args: object, **_options: object) -> None:
-        """Check the exception that is being handled."""
+        """Discard the line, but fail the run if the exception being handled is unexpected."""
         self._context.check(sys.exc_info()[1])
 
     error = exception = fatal = critical = warning

@@ -48,7 +48,7 @@ class Daemon:
     """Starts and stops Patroni on one node.
 
     Attributes:
-        api: Its REST API, while that listens.
+        api: Patroni's REST API server while it is listening, and otherwise None.
     """
 
     def __init__(self, context: Context, node: str, create: Callable[[], Any]) -> None:
@@ -98,7 +98,7 @@ class Daemon:
             patroni.shutdown()
         except SystemExit:
             pass
-        except context.expected as error:  # as when etcd has no leader while Patroni starts
+        except context.expected as error:  # for example, etcd has no leader while Patroni starts
             ending = f"Patroni exited with {error!r}"
         process.kill()
         context.world.note(self._node, ending)

@@ -1,4 +1,4 @@
-"""The etcd adapter. It replaces only the HTTP connections, so Patroni's retries, failover and watch cache run."""
+"""The etcd adapter. It replaces the HTTP layer, so Patroni's retries, failover and watch cache still run."""
 
 from __future__ import annotations
 
@@ -44,12 +44,16 @@ class _WatchInterrupter:
 
 
 class WatchResponse:
-    """The open response of a watch, and its socket. Events go straight to the cache, which saves a task switch."""
+    """A stand-in for the HTTP response and the socket of an etcd watch.
+
+    Events are delivered straight to Patroni's cache, which saves a task switch.
+    """
 
     def __init__(self, context: Context, client: Any, member: str, revision: int) -> None:
         self._world = context.world
         self._cache = client._kv_cache
-        self._timeout_s = client._etcd3.ttl  # Patroni's TCP keepalive
+        # Patroni's TCP keepalive detects a dead connection after ttl seconds.
+        self._timeout_s = client._etcd3.ttl
         self._term = 0
         self._watch = self._world.etcd.watch(context.clock.current.process, member, revision, self._deliver)
         self._is_closed = False
@@ -69,7 +73,7 @@ class WatchResponse:
             self._cache._process_message({"result": {"header": header, "events": [event]}})
 
     def messages(self) -> Iterator[Message]:
-        """Block for as long as the connection lasts."""
+        """Block until the watch's connection ends, then raise ConnectionResetError."""
         world, watch = self._world, self._watch
 
         def is_cut() -> bool:
@@ -119,7 +123,7 @@ class EtcdPool:
         )
 
     def call_directly(self, path: str, request: Message) -> Message | None:
-        """Execute a request directly, skipping HTTP and JSON. Return None if it might fail and needs the full path."""
+        """Execute a request without HTTP or JSON. Return None if the caller must fall back to the HTTP path."""
         self._context.spend(_REQUEST_S)
         if not self.is_healthy():
             return None
@@ -181,7 +185,7 @@ def install(sandbox: Sandbox, context: Context) -> None:
     """Replace the libraries under Patroni's etcd client."""
 
     class EtcdClientBase:
-        """What Patroni uses of python-etcd's client."""
+        """A stand-in for the parts of python-etcd's ``Client`` that Patroni uses."""
 
         _MGET, _MPOST = "GET", "POST"
         protocol, allow_redirect, username, password, _use_proxies = "http", True, None, None, False
@@ -213,7 +217,8 @@ def install(sandbox: Sandbox, context: Context) -> None:
         ),
         "dns": stand_in(resolver=None),
     }
-    sandbox.overrides["patroni.interrupt"] = {"urllib3": urllib3}  # it only subclasses urllib3's connections
+    # This module gets the real urllib3, because it only subclasses urllib3's connections.
+    sandbox.overrides["patroni.interrupt"] = {"urllib3": urllib3}
     context.expected += (etcd.EtcdException,)
 
 
@@ -225,7 +230,8 @@ def connect(sandbox: Sandbox, context: Context) -> None:
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
     base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)
-    base.set = dict.fromkeys  # Patroni tries the members in set order, which would differ between processes.
+    # Make sets ordered. Patroni tries etcd's members in set order, which would differ between processes.
+    base.set = dict.fromkeys
     etcd3.base64_encode = lambda text: text if isinstance(text, str) else text.decode()
     etcd3.base64_decode = str
     etcd3.iter_response_objects = WatchResponse.messages

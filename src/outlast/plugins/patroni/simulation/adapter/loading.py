@@ -107,7 +107,7 @@ def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
     def handler(postgresql: object, config: dict[str, Any]) -> ServerConfigHandler:
         made = ServerConfigHandler(context, sandbox.load("patroni.global_config"), postgresql, config)
         sync = sandbox.load("patroni.postgresql.sync")
-        made._strict_placeholder = getattr(sync, "SYNC_STRICT_PLACEHOLDER", "*")  # new after Patroni 4.1
+        made._strict_placeholder = getattr(sync, "SYNC_STRICT_PLACEHOLDER", "*")  # added after Patroni 4.1
         return made
 
     def modified_at(history_file: str) -> float | None:

@@ -20,12 +20,12 @@ from outlast.plugins.patroni.simulation.model.postgres import CHECKPOINT_BYTES, 
 
 _PROGRAM_S: Final = 0.008
 _POSTMASTER_SPAWN_S: Final = 0.5
-"""Patroni launches the postmaster through a new Python interpreter."""
+"""The seconds to spawn the postmaster, which Patroni does through a new Python interpreter."""
 _CONNECT_TIMEOUT_S: Final = 3.0
 
 
 class Postmaster:
-    """Patroni's handle of one postmaster process."""
+    """A stand-in for Patroni's handle to a postmaster process."""
 
     def __init__(self, context: Context) -> None:
         self._world = context.world
@@ -61,7 +61,7 @@ class Postmaster:
 
 
 class ServerPrograms:
-    """Runs PostgreSQL's programs on the current node."""
+    """Emulates PostgreSQL's command-line programs on the current node."""
 
     def __init__(self, context: Context, *, can_rewind: bool) -> None:
         self._context = context

@@ -1,4 +1,4 @@
-"""The REST API adapter. A request runs Patroni's own handler in the simulated process that receives it."""
+"""The REST API adapter. Each request runs Patroni's real handler in the receiving node's process."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _REQUEST_S: Final = 0.008
 
 
 def request(context: Context, node: str, route: str, body: object, timeout_s: float) -> SimpleNamespace:
-    """Call a handler such as ``GET_patroni``. Partitions do not apply to the drill's own requests. Raises OSError."""
+    """Call a handler such as ``GET_patroni`` on a node. Raises OSError.
+
+    Network partitions do not apply to the requests that the drill itself sends.
+    """
     world, clock, caller = context.world, context.clock, context.node
     context.spend(_REQUEST_S)
     deadline = clock.now + timeout_s

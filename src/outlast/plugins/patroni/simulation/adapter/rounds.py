@@ -9,9 +9,9 @@ from typing import Any, Final
 from outlast.plugins.patroni.simulation.adapter.context import Context
 
 _ROUND_S: Final = 0.003
-"""The CPU time of one cycle, excluding its requests."""
+"""The simulated CPU time of one HA cycle in seconds, excluding its requests."""
 _IDLE_ROUND_MAX_S: Final = 0.09
-"""A cycle that takes longer than this has waited for something."""
+"""The longest duration, in seconds, of a cycle that may be skipped. A longer one waited for something."""
 
 
 class HaRounds:
@@ -74,7 +74,8 @@ class HaRounds:
         context, ha = self._context, self._ha
         if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
             return False
-        # With quorum commit, a new leader leaves the synchronous standbys alone for loop_wait (up to Patroni 4.1).
+        # With quorum commit, a new leader does not update the synchronous standbys for loop_wait seconds (up
+        # to Patroni 4.1), so its decision depends on the time.
         return not (self._is_leader and began - getattr(ha, "_promote_timestamp", 0) <= ha.dcs.loop_wait)
 
     def _repeat(self) -> bool:

@@ -15,7 +15,7 @@ from typing import Any
 
 
 def stand_in(**members: object) -> ModuleType:
-    """Return a module that has only these members. Any other use of it is an AttributeError."""
+    """Return a stub module with only these members. Accessing any other name raises AttributeError."""
     module = ModuleType("simulated")
     vars(module).update(members)
     return module
@@ -42,7 +42,7 @@ class Sandbox:
         parent = name.rpartition(".")[0]
         if parent:
             self.load(parent)
-        if name not in self.modules:  # its package may have imported it
+        if name not in self.modules:  # loading the parent package may have imported the module
             self._execute(name)
         return self.modules[name]
 

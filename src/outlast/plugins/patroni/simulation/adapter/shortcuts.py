@@ -12,7 +12,7 @@ from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 
 
 def install(sandbox: Sandbox) -> None:
-    """Give Patroni faster versions of two modules."""
+    """Give Patroni faster versions of the ``json`` and ``typing`` modules."""
     parse = functools.lru_cache(maxsize=64)(json.loads)
 
     def loads(text: str) -> object:
@@ -24,7 +24,7 @@ def install(sandbox: Sandbox) -> None:
     sandbox.overrides["patroni.dcs"] = {"json": stand_in(loads=loads, dumps=json.dumps)}
     sandbox.modules["typing"] = stand_in(
         **vars(typing) | {"Dict": dict, "List": list}
-    )  # the type arguments of cast() are evaluated at run time
+    )  # built-in generics are faster, and cast() evaluates its type argument at run time
 
 
 def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:

@@ -21,13 +21,13 @@ _QUERY_S: Final = 0.002
 
 
 class DriverError(Exception):
-    """The only driver error class. The model has only lost and refused connections."""
+    """The only simulated driver error. The model has only lost, refused and timed-out connections."""
 
     diag = SimpleNamespace(sqlstate=None)
 
 
 class SqlConnection:
-    """A connection, which is also its only cursor."""
+    """A simulated database connection, which also acts as its own cursor."""
 
     server_version = SERVER_VERSION
 

@@ -1,4 +1,4 @@
-"""``time``, ``random``, ``threading`` and the thread pools, in virtual time."""
+"""Replaces Patroni's ``time``, ``random``, ``threading`` and thread pools with virtual-time versions."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ class VirtualCondition(VirtualEvent):
 
 
 class VirtualFuture:
-    """A call that runs in a new task of the caller's process."""
+    """A future whose function runs in a new task of the caller's process."""
 
     def __init__(self, clock: Scheduler, call: Callable[..., object], *args: object) -> None:
         self._done = VirtualEvent(clock)

@@ -1,1 +1,1 @@
-"""Models time, the network, etcd, PostgreSQL and the clients. It never imports Patroni."""
+"""Models time, the network, etcd, PostgreSQL and the clients. This package never imports Patroni."""

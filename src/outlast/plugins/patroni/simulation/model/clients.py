@@ -14,7 +14,7 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.workloads.config import CLIENT_HOST
 
 WRITE_BYTES: Final = 168
-"""The WAL of one insert: the row, its index entry and the commit."""
+"""The WAL bytes that one insert writes: the row, its index entry and the commit record."""
 _WAL_WRITER_DELAY_S: Final = 0.2
 
 
@@ -36,7 +36,7 @@ class WorkerSpec:
 
 
 class Writes(NamedTuple):
-    """A range of one worker's consecutive writes, which start at ``start_lsn`` and were sent at its rate."""
+    """A batch of ``size`` consecutive writes that one worker sent at its rate, from ``start_lsn`` onwards."""
 
     worker: WorkerSpec
     branch: Branch
@@ -48,7 +48,7 @@ class Writes(NamedTuple):
 
 
 class VirtualWorker:
-    """Clients that are connected to the same server, or to none."""
+    """A simulated group of clients that connect to, write to and disconnect from a server together."""
 
     def __init__(
         self, world: Surroundings, replication: Replication, spec: WorkerSpec, acked: list[Writes]

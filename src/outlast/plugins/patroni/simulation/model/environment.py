@@ -60,7 +60,7 @@ class Surroundings(ABC):
 
     @abstractmethod
     def advance(self) -> None:
-        """Carry out the writes that are due, and replicate them."""
+        """Execute the client writes that are due by the current virtual time, and replicate them."""
 
     @abstractmethod
     def refresh(self) -> None:

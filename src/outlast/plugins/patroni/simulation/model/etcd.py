@@ -1,4 +1,4 @@
-"""Models etcd's keys, revisions, transactions, leases and watches, served by the members that reach a leader.
+"""Models etcd's keys, revisions, transactions, leases and watches.
 
 Requests and replies have the fields of etcd's JSON gateway, without base64.
 """
@@ -17,7 +17,7 @@ Message = dict[str, Any]
 
 PEER_PORT: Final = 2380
 _LEASE_CHECK_S: Final = 0.5
-"""etcd looks for expired leases this often."""
+"""The interval, in seconds, at which etcd looks for expired leases."""
 
 
 class LeaseNotFoundError(Exception):
@@ -37,7 +37,10 @@ class Watch:
 
 
 class Etcd:
-    """One store shared by all members. Raft is reduced to which member is the leader, and which can reach it."""
+    """A simulated etcd cluster whose members share one store.
+
+    Raft is reduced to which member is the leader, and which members can reach the leader.
+    """
 
     def __init__(
         self,
@@ -189,7 +192,7 @@ class Etcd:
             self._delete(*sorted(key for key, stored in self.keys.items() if stored["lease"] == lease))
 
     def _majority_around(self, member: VirtualProcess | None) -> list[str]:
-        """Return the running members that a member reaches, or nothing if they are a minority."""
+        """Return the running members that ``member`` reaches, or an empty list unless they form a majority."""
         if member is None or not member.is_running:
             return []
         reached = [
@@ -203,7 +206,7 @@ class Etcd:
         return [member for member in self.members.values() if self._majority_around(member)]
 
     def _leader_notices(self) -> bool:
-        """Return whether the leader can notice that it lost its majority and step down. A paused one cannot."""
+        """Return whether the leader is running, and so can notice a lost majority and step down."""
         return self.leader is not None and self.leader.is_running
 
     def _elect(self) -> None:

@@ -9,11 +9,11 @@ from outlast.net.base import Rule
 
 _FIRST_RETRANSMISSION_S: Final = 0.2
 _SILENCE_MAX_S: Final = 10.0
-"""The cap on the backoff. By then, the peer has sent a packet of its own, which ends the backoff."""
+"""The cap on TCP's backoff, in seconds. By then, a packet from the peer has ended the backoff."""
 
 
 class Network:
-    """The hosts that are disconnected, and the active partitions.
+    """The simulated network, described by its disconnected hosts and active partitions.
 
     Attributes:
         unplugged: The hosts that drop all packets, because they are powered off or frozen.
@@ -25,7 +25,7 @@ class Network:
         self.partitions: list[Sequence[Rule]] = []
 
     def connects(self, one: str, other: str, port: int) -> bool:
-        """Return whether TCP works between two hosts. It needs both directions."""
+        """Return whether TCP works between two hosts. A partition in either direction blocks it."""
         if one == other:
             return True
         if one in self.unplugged or other in self.unplugged:

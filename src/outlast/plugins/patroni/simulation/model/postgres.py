@@ -26,7 +26,7 @@ class Branch:
     end: int = FIRST_LSN
 
     def lineage(self) -> Iterator[tuple[Branch, float]]:
-        """Yield this branch and its ancestors, each with the position up to which it is part of this one."""
+        """Yield this branch and its ancestors, each with the WAL position up to which this branch includes it."""
         branch: Branch | None = self
         limit = math.inf
         while branch is not None:
@@ -89,7 +89,7 @@ class VirtualServer:
 
     @property
     def is_primary(self) -> bool:
-        """Whether its sessions can write."""
+        """Whether the server is running as a primary, so that its sessions can write."""
         return self.process.is_running and self.phase == "up" and not self.in_recovery
 
     def write(self, size_bytes: int, *, flush: bool = True) -> None:
@@ -155,7 +155,7 @@ class VirtualServer:
         self.control_state = "shut down"
 
     def copy_from(self, source: VirtualServer) -> None:
-        """Take over another server's data and WAL, as pg_rewind and pg_basebackup do."""
+        """Copy another server's data and WAL, as pg_rewind and pg_basebackup do."""
         self._world.advance()
         self.branch, self.has_data, self.has_standby_signal = source.branch, True, False
         self.lsn = self.inserted = self.checkpoint_lsn = source.lsn

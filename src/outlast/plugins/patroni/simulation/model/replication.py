@@ -16,7 +16,7 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
 @dataclass(slots=True, eq=False)
 class Stream:
-    """A replication connection. Each end keeps it open until it notices that the other closed it, or times out."""
+    """A replication connection. Each end stays open until it sees the other end close, or times out."""
 
     source: VirtualServer
     standby: VirtualServer
@@ -33,7 +33,7 @@ class Stream:
 
 @functools.lru_cache(maxsize=256)
 def parse_standby_names(setting: str) -> tuple[bool, int, tuple[str, ...]]:
-    """Return whether ``synchronous_standby_names`` is a quorum, how many it waits for, and its names."""
+    """Parse ``synchronous_standby_names`` into (is quorum, number of standbys to wait for, names)."""
     parsed = standby_names(setting.lower())
     return parsed.quorum, parsed.count if parsed.names else 0, parsed.names
 
@@ -72,13 +72,13 @@ class Replication:
         return states
 
     def confirms_commits(self, source: VirtualServer) -> bool:
-        """Return whether enough synchronous standbys answer."""
+        """Return whether enough synchronous standbys are streaming from ``source`` to confirm a commit."""
         _, count, _ = parse_standby_names(source.settings.synchronous_standby_names)
         states = self.sync_states(source).items() if count else ()
         return sum(stream.is_flowing and state in ("sync", "quorum") for stream, state in states) >= count
 
     def propagate(self) -> None:
-        """Bring each streaming standby to its source's position, also down a cascade."""
+        """Advance each streaming standby, including cascading standbys, to its source's WAL position."""
         is_moving = True
         while is_moving:
             is_moving = False
@@ -90,7 +90,7 @@ class Replication:
                     is_moving = True
 
     def connect(self, standby: VirtualServer) -> None:
-        """Start streaming, if the standby can."""
+        """Start streaming from the standby's upstream server, if the standby can reach and follow it."""
         if source := self._source(standby):
             # A slot allows only one connection, so the source must have dropped any earlier one.
             self.streams = [stream for stream in self.streams if stream.standby is not standby]
@@ -136,7 +136,7 @@ class Replication:
             return None
         if not (source.accepts and self._world.network.connects(standby.name, source.name, POSTGRES_PORT)):
             return None
-        # the standby fetches the history file
+        # The standby fetches the source's history file, and so learns its timeline, even if it cannot follow.
         standby.newest_timeline = max(standby.newest_timeline, source.branch.timeline)
         return source if _can_follow(standby, source) else None
 

@@ -41,7 +41,10 @@ class VirtualProcess:
         self.parked = []
 
     def kill(self) -> None:
-        """Stop scheduling the process's tasks. They are not unwound yet, as their ``finally`` blocks would run."""
+        """Stop scheduling the process's tasks.
+
+        The tasks are unwound only when the run ends, so that their ``finally`` blocks do not run during it.
+        """
         self.is_alive = self.is_running = False
 
 
@@ -54,7 +57,7 @@ class Task(greenlet):  # type: ignore[misc]
 
 
 class Scheduler:
-    """The clock, the timers and the tasks of one run at a time."""
+    """Holds the virtual clock, the timers and the tasks. It serves one run at a time."""
 
     current: Task
 
@@ -62,7 +65,7 @@ class Scheduler:
         self.reset(0)
 
     def reset(self, seed: int) -> None:
-        """Begin a run."""
+        """Reset the clock and the random number generator for a new run."""
         self.now = EPOCH_S
         self.rng = Random(seed)
         self.failure: BaseException | None = None
@@ -73,11 +76,11 @@ class Scheduler:
         self._is_closing = False
 
     def jitter(self, usual_s: float) -> float:
-        """Return a latency between half and twice the usual one. Short ones are more likely."""
+        """Return a random duration between half and twice ``usual_s``. Short durations are more likely."""
         return usual_s * (0.5 + 1.5 * self.rng.random() ** 2)
 
     def after(self, delay_s: float, call: Callable[[], object]) -> None:
-        """Set a timer. The call must not block."""
+        """Schedule ``call`` to run after ``delay_s``. The call must not block."""
         heappush(self._queue, (self.now + delay_s, next(self._order), call, -1))
 
     def spawn(self, process: VirtualProcess, call: Callable[[], object], delay_s: float = 0.0) -> Task:
@@ -93,7 +96,7 @@ class Scheduler:
         heappush(self._queue, (self.now + delay_s, next(self._order), task, task.ticket))
 
     def sleep(self, seconds: float) -> None:
-        """Let time pass for the current task."""
+        """Sleep in virtual time. The clock simply advances if nothing else is due in the meantime."""
         if self.now + seconds < self._queue[0][0]:
             self.now += seconds
         else:
@@ -108,7 +111,7 @@ class Scheduler:
         self._main.switch()
 
     def fail(self, error: BaseException) -> None:
-        """End the run with an error of the simulation, even if Patroni catches it."""
+        """End the run because of a bug in the simulation, even if Patroni catches the exception."""
         self.failure = self.failure or error
 
     def run(self, script: Callable[[], None]) -> None:

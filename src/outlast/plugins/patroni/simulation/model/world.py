@@ -1,4 +1,4 @@
-"""The state of one run: hosts, etcd, servers and clients, and how a change of one reaches the others."""
+"""The state of one run: the hosts, etcd, the servers and the clients."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class World(Surroundings):
             self.replication.connect(server)
 
     def advance(self) -> None:
-        """Carry out the writes that are due, and replicate them."""
+        """Execute the client writes that are due by the current virtual time, and replicate them."""
         has_written = False
         for worker in self.workers:
             if worker.is_sending and worker.advance():
