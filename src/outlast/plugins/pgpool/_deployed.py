@@ -1,4 +1,4 @@
-"""A deployment of Pgpool-II in the terms of a cluster file, and the editor of its files."""
+"""Translates a deployed Pgpool-II cluster into cluster file keys, and edits the deployment's files."""
 
 from __future__ import annotations
 
@@ -25,19 +25,22 @@ _HEARTBEAT: Final = ("wd_heartbeat_keepalive", "wd_heartbeat_deadtime")
 
 
 class DeployedPgpool(DeployedCluster):
-    """Where instances or backends differ, the value that delays a failover most counts."""
+    """A user's deployed Pgpool-II cluster, described with the keys of a cluster file.
+
+    Where instances or backends differ, the value that delays a failover the most is used.
+    """
 
     @cached_property
     def _instances(self) -> list[PgpoolInstance]:
         return [PgpoolInstance.of(service) for service in self.deployment.running(SERVICE)]
 
     def manager_services(self) -> list[str]:
-        """Return the members of the watchdog. Without it, each instance acts alone."""
+        """Return one service kind for each watchdog member, or a single one if there is no watchdog."""
         members = sum(instance.is_on("use_watchdog") for instance in self._instances)
         return [SERVICE] * max(members, 1)
 
     def manager_keys(self, host: str) -> dict[str, Any]:
-        """Return the timing of the checks and of the watchdog."""
+        """Return the ``pgpool`` section, with the timing of the health checks and the watchdog."""
         instances = self._instances
         checks = {
             key: [value for pool in instances for value in _health_values(pool, key)] for key in _HEALTH_CHECK
@@ -45,7 +48,7 @@ class DeployedPgpool(DeployedCluster):
         section: dict[str, int | bool] = {key: max(0, *values) for key, values in checks.items()}
         if 0 in checks[_PERIOD]:  # a server that is not checked is never replaced
             section[_PERIOD] = 0
-        # The more often replication is checked, the likelier it is that such a check hangs.
+        # Use the shortest period: a frequent replication check is more likely to hang during a failover.
         periods = (instance.number("sr_check_period") for instance in instances)
         section["sr_check_period"] = min((period for period in periods if period > 0), default=0)
         section["auto_failback"] = all(instance.is_on("auto_failback") for instance in instances)
@@ -53,7 +56,7 @@ class DeployedPgpool(DeployedCluster):
         return {"pgpool": section}
 
     def database_editors(self) -> list[DeployedEditor]:
-        """Add the editor of pgpool.conf."""
+        """Return the editor of pgpool.conf, followed by the editors of PostgreSQL's files."""
         return [_PgpoolConfEditor(self.deployment.pgpools), *super().database_editors()]
 
 
@@ -69,8 +72,8 @@ class _PgpoolConfEditor(DeployedEditor, PgpoolEditor):
         self.files = [instance.settings.root.file for instance in instances]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set the settings of every instance, and those that override them for one backend."""
-        if LEASE in change.named("pgpool"):  # Pgpool-II has no such setting
+        """Yield edits that set each key on every instance, including its per-backend overrides."""
+        if LEASE in change.named("pgpool"):  # the lease is Outlast's own setting, not Pgpool-II's
             return
         for instance in self._instances:
             for name, value in change.named("pgpool").items():

@@ -1,8 +1,9 @@
 """The agent on each database node, which carries out the requests of Pgpool-II's commands.
 
 Pgpool-II has no such program: the examples in its manual use SSH. This agent accepts requests such as
-``state``, ``fence``, ``promote`` and ``follow`` (see ``agent_protocol.py``). On its own, it only stops a primary
-whose lease expires, and restarts it if the lease is renewed (see ``lease.py``).
+``state``, ``fence``, ``promote`` and ``follow`` (see ``agent_protocol.py``). Without a request, the agent
+only stops a primary whose lease expires, and restarts that primary if the lease is renewed (see
+``lease.py``).
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ class Agent:
             operator_log.record(self._folder, "lease", self._config().name, detail)
 
     async def _resume(self) -> None:
-        """Restart a server that was stopped when its lease expired. The renewal shows that it is still the primary."""
+        """Restart a server that was stopped when its lease expired, now that the lease has been renewed."""
         async with self._lock:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
             if lost and not await server.pids():
@@ -169,7 +170,8 @@ async def kill(server: PostgresServer) -> None:
 async def follow(config: ServerConfig, primary: str) -> None:
     """Make the server follow the primary at the given address.
 
-    A running standby is only repointed. Any other server, or one that then fails to stream, is rejoined.
+    A running standby is only reconfigured. Any other server, or a standby that then fails to stream, goes
+    through the full ``rejoin`` procedure.
     """
     server = config.server
     if await server.pids() and server.is_standby:

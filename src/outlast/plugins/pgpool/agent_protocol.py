@@ -19,7 +19,7 @@ from outlast.errors import OutlastError
 from outlast.hosts import certificates
 
 CONFIG: Final = "failover.json"
-"""The file on every host with the shared token, the nodes, and the balancers other than that host."""
+"""A file on every host that holds the shared token, the nodes, and the other balancers' addresses."""
 PORT: Final = 5999
 CONNECT_TIMEOUT_S: Final = 1.0
 LINE_BYTES_MAX: Final = 65536

@@ -19,14 +19,16 @@ from outlast.systems.assessment import FailureMode, Remedy
 
 LEASE_S: Final = 5
 _WITHIN_ONE_VOTE: Final = settings.HealthCheckPace(2, 2, 2, 1)
-"""These checks fail every 10 s. An instance quarantines a server only if it votes twice within 15 s.
+"""Health check timing with which two failed checks fall within one watchdog vote.
+
+These checks fail every 10 s. An instance quarantines a server only if it votes twice within 15 s.
 
 Source: Pgpool-II's watchdog.c, FAILOVER_COMMAND_FINISH_TIMEOUT.
 """
 
 
 class PgpoolFailures(FailureCatalog):
-    """Adds the failures of Pgpool-II itself and of its link to the primary."""
+    """The failure catalog for Pgpool-II, which adds failures of Pgpool-II and of its link to the primary."""
 
     # Naming the route makes the drills refuse to run if Pgpool-II is missing, instead of testing the bare
     # servers.
@@ -37,15 +39,19 @@ class PgpoolFailures(FailureCatalog):
         return True
 
     def unseen_loop_s(self) -> float:
-        """Return health_check_period."""
+        """Return ``health_check_period``, because faults cannot be timed relative to Pgpool-II's checks."""
         return settings.pace(self.spec).period_s
 
     def _supports(self, name: str) -> bool:
-        """After a sequence of losses, the simulated operator would decide which node starts as the primary."""
+        """Return whether the named failure mode can be tested on Pgpool-II.
+
+        Sequences of node losses are not added, because Outlast's simulated operator, rather than Pgpool-II,
+        would decide which node restarts as the primary.
+        """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
     def partition_heal(self) -> float | str:
-        """Return when to heal a partition. It allows time for the lease that a remedy may add."""
+        """Return the seconds after which a partition heals, including time for a lease that a remedy may add."""
         return self.failover_s + LEASE_S
 
     def dangerous(self) -> Iterator[FailureMode]:
@@ -72,9 +78,9 @@ class PgpoolFailures(FailureCatalog):
             )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the standard pitfalls, and a failover that a hung replication check stalls.
+        """Yield the standard pitfalls, and a failover that is stalled by a hung replication check.
 
-        The latter applies only if a replication check can start before the health check fails.
+        That failure is included only if a replication check can start before the health check fails.
         """
         yield from super().pitfalls()
         stated = {**settings.parameters(self.spec), **settings.own_parameters(self.spec)}["sr_check_period"]
@@ -100,15 +106,19 @@ class PgpoolFailures(FailureCatalog):
 
 
 class PgpoolRemedies(RemedyCatalog):
-    """Adds remedies that change the health check, the watchdog's heartbeat and the primary's lease."""
+    """The remedy catalog for Pgpool-II, which adds health checks, watchdog heartbeats and a primary lease."""
 
     def sync_on(self) -> Remedy:
-        """Return strict synchronous replication, because only Outlast's own scripts could suspend it."""
+        """Return the remedy that enables strict synchronous replication.
+
+        The non-strict mode is not offered, because only Outlast's own scripts can suspend it for a lost
+        standby.
+        """
         cost = f"Each commit waits for a round trip to a standby. {self._blocked_writes()}"
         return Remedy({"sync": "strict"}, cost)
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield the lease, which needs Outlast's failover command."""
+        """Yield the remedy that enables the primary's lease, unless the cluster already has a lease."""
         if not settings.lease_s(self.spec):
             yield Remedy(
                 {f"pgpool.{settings.LEASE}": LEASE_S},
@@ -118,7 +128,7 @@ class PgpoolRemedies(RemedyCatalog):
             )
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield enabling health checks, disabling a blocking replication check, and the standard remedies."""
+        """Yield remedies that enable health checks or disable the replication check, then the standard ones."""
         if not settings.pace(self.spec).period_s:
             checks = settings.PACES["default"]
             yield self._health_check(
@@ -130,10 +140,11 @@ class PgpoolRemedies(RemedyCatalog):
         yield from super().for_no_failover()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """Yield the standard remedies, preceded by two that are specific to Pgpool-II.
+        """Yield remedies for slow recovery.
 
-        The lease keeps the remaining standby able to follow the new primary. Disabling the replication check
-        prevents a stalled failover.
+        If the watchdog never reached a consensus, the only remedy is faster health checks. Otherwise two
+        remedies may precede the standard ones. The lease keeps the remaining standby able to follow the new
+        primary. Disabling the replication check prevents a stalled failover.
         """
         if self.is_caused_by("consensus-never-reached"):
             yield self._health_check(
@@ -162,7 +173,7 @@ class PgpoolRemedies(RemedyCatalog):
         yield from super().for_no_rejoin()
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield retries that outlast the fault."""
+        """Yield the standard remedies, then enough health check retries to outlast the fault."""
         yield from super().for_needless_failover()
         now = settings.pace(self.spec)
         delay_s = max(1, now.delay_s)
@@ -199,12 +210,12 @@ class PgpoolRemedies(RemedyCatalog):
             )
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Also yield faster health checks, because clients wait until the standby's health check fails."""
+        """Yield faster health checks first, because clients wait until the standby's health check fails."""
         yield from self.faster_failover()
         yield from super().faster_standby_loss()
 
     def advice(self) -> str:
-        """Return advice for problems that settings cannot solve: your own failover command, and a lost quorum."""
+        """Return advice for problems that settings cannot solve: a custom failover command, and a lost quorum."""
         is_unsafe = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
         if is_unsafe and "failover_command" in PGPOOL.of(self.spec):
             return "Make failover_command power off the old primary's host before it promotes a standby."

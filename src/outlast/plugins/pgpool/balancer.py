@@ -42,7 +42,7 @@ class BalancerProcess:
         self._host = host
 
     async def pids(self) -> list[int]:
-        """Return the pids of its processes, with the main process first, or [] if it is not running."""
+        """Return the PIDs of Pgpool-II's processes, the main process first, or [] if it is not running."""
         running = [
             process
             for process in await self._host.processes()
@@ -55,8 +55,9 @@ class BalancerProcess:
         ]
 
     async def pcp_listener(self) -> int | None:
-        """Return the pid of its PCP listener, or None while there is none. Call it on the balancer's own host."""
-        # A worker has the listener's title for a moment after it is forked, but comes later in the list.
+        """Return the PID of the PCP listener, or None. This works only on the balancer's own host."""
+        # Take the first match. A newly forked worker briefly has the listener's title, but comes later in the
+        # list.
         return next((pid for pid in await self.pids() if b"PCP: wait for connection" in _title(pid)), None)
 
     async def start(self, conf: str = settings.CONF) -> None:
@@ -110,7 +111,7 @@ class BalancerProcess:
         await self.start(settings.CONF if watchdog else settings.ALONE_CONF)
 
     def has_peers(self) -> bool:
-        """Return whether its cluster has other balancers."""
+        """Return whether the cluster has other balancers."""
         return bool(agent_protocol.read_config(self._host.folder)["peers"])
 
     async def rotate_log(self) -> str:
@@ -138,7 +139,7 @@ class BalancerProcess:
         return old
 
     def awaits_life_check(self) -> bool:
-        """Return whether the watchdog has started but its life check has not, so that it ignores missed heartbeats.
+        """Return whether the watchdog has started, but its life check, which detects lost peers, has not.
 
         The life check starts ten times ``wd_interval`` after the watchdog has heard from every peer. Only the
         log shows this, so the cost is O(size of the log).

@@ -30,8 +30,8 @@ class BalancerLook:
     """The result of probing one balancer.
 
     Attributes:
-        backends: Its backends, or None if it does not respond.
-        state: Its state, as ``outlast status`` prints it.
+        backends: The backends that the balancer reports, or None if it does not respond.
+        state: The balancer's state, as ``outlast status`` prints it.
     """
 
     name: str
@@ -40,13 +40,13 @@ class BalancerLook:
 
 
 def entrance(spec: ClusterSpec) -> str:
-    """Return the name of the published port that clients use: that of the virtual IP, or of the only balancer."""
+    """Return the name of the published port that clients use: the virtual IP's, or the only balancer's."""
     first = settings.balancers(spec)[0].name
     return f"{first}/virtual" if spec.virtual_address() else first
 
 
 def watchdog_state(info: WatchdogInfo | None) -> str:
-    """Return the state of a balancer that should be in a watchdog. ``info`` is None if it reported none."""
+    """Return the display state of a watchdog member. ``info`` is None if it reported no watchdog status."""
     if info is None or not info.members:
         return "without watchdog"
     if not info.has_quorum:

@@ -22,7 +22,10 @@ MOVE_TIMEOUT_S: Final = 60.0
 
 
 class PgpoolCluster(BalancedServers):
-    """Servers behind Pgpool-II. Operations inform Pgpool-II first, so that it does not mistake them for failures."""
+    """A Pgpool-II cluster with the operations that an administrator can perform on it.
+
+    Planned operations inform Pgpool-II first, so that it does not mistake them for failures.
+    """
 
     async def add_node(self, node: NodeSpec) -> None:
         """Create a standby on a new host, and add it to Pgpool-II as a backend."""
@@ -194,7 +197,7 @@ class PgpoolCluster(BalancedServers):
         return primary
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return, for each standby that would not be promoted, the reason. Being detached is one such reason."""
+        """Return why each ineligible standby would not be promoted, including being detached from Pgpool-II."""
         reasons = dict(await super().obstacles())
         for backend in await self.balancers.backends() or ():
             name = next((node.name for node in self.spec.nodes if node.address == backend.address), "")

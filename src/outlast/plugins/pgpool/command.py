@@ -60,8 +60,8 @@ class CommandNode:
     """A server, as described in the commands' configuration.
 
     Attributes:
-        successors: The priority of each standby that may replace it as the primary.
-        eligible: The standbys that may be synchronous while it is the primary.
+        successors: The priority of each standby that may replace this server as the primary.
+        eligible: The standbys that may be synchronous while this server is the primary.
     """
 
     name: str
@@ -71,7 +71,7 @@ class CommandNode:
 
 
 class Commands:
-    """The commands, for one invocation. ``folder`` is the directory of the host on which they run."""
+    """Implements the commands for one invocation. ``folder`` is the directory of the current host."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -93,14 +93,16 @@ class Commands:
 
     def failover(self, failed: int, new_main: int, old_primary: int) -> None:
         """Promote a standby if the failed node is the primary. Raises CommandError if no choice is safe."""
-        # Since 4.4, Pgpool-II repeats the command for every backend that went down earlier in the same queue of
-        # requests, even one that has been attached and promoted since. With no backend left, it skips writing STATUS.
+        # Ignore a repeated call for a backend that is attached again. Since 4.4, Pgpool-II repeats the
+        # command for every backend that went down earlier in the same queue of requests, even if the backend
+        # has since been attached and promoted. If no backend is left (new_main is UNKNOWN), Pgpool-II does
+        # not write STATUS, so that file cannot be trusted.
         if new_main != UNKNOWN and self._is_attached(failed):
             say(f"{self._nodes[failed].name} is still attached; nothing to do")
             return
         with self._record() as record:
-            # old_primary is UNKNOWN if Pgpool-II searched for the primary when it was already down, for
-            # example because a standby was attached at that moment.
+            # old_primary is UNKNOWN if Pgpool-II searched for the primary while the primary was already down,
+            # for example because a standby was attached at that moment.
             if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
                 self._standby_lost(failed)
                 return
@@ -126,7 +128,8 @@ class Commands:
         ranks, target = dict(old.successors), ""
         try:
             if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
-                target = self._nodes[new_main].name  # probably the target of pcp_promote_node
+                # a healthy primary implies pcp_promote_node, whose target is probably new_main
+                target = self._nodes[new_main].name
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool-II no longer routes clients to it")
@@ -167,7 +170,10 @@ class Commands:
             )
 
     def _wait_out_lease(self, old: CommandNode, term: int) -> None:
-        """Wait until an unreachable primary's lease has expired. Raises CommandError unless a majority withholds it."""
+        """Stop the renewal of an unreachable primary's lease, and wait until the lease has expired.
+
+        Raises CommandError unless a majority of the balancers agree to stop renewing it.
+        """
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
         agreed = 1 + len(agent_protocol.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
@@ -197,7 +203,7 @@ class Commands:
         say(f"{self._nodes[failed].name}, a standby, is detached; no promotion is needed")
 
     def promote(self, failed: int, new_main: int, old_primary: int) -> None:
-        """Promote the new main node, without fencing, choosing the best standby or updating the record."""
+        """Promote backend ``new_main``, without fencing, choosing the best standby or updating the record."""
         if failed == old_primary and self._allows("failover_script"):
             order = {"do": "promote", "old": self._nodes[failed].address}
             with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
@@ -304,7 +310,8 @@ class Commands:
         """Hold the leadership lock, and yield the newest record among this balancer and its reachable peers."""
         with (self._folder / "leadership.lock").open("w") as file:
             self._lock(file.fileno())
-            self._peers = exchange(self._folder, self._peers)  # wait for an unreachable peer only once
+            # Keep only the peers that responded, so that an unreachable peer causes just one timeout.
+            self._peers = exchange(self._folder, self._peers)
             yield self._leadership.read()
 
     def _write(self, record: Record) -> None:

@@ -26,7 +26,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     """Return the cluster's containers and configuration files.
 
     Args:
-        roles: Maps further database roles to the variables that hold their passwords.
+        roles: The environment variable that holds the password of each additional database role.
     """
     servers = streaming.parts(spec, roles)
     balancer = next(iter(settings.balancers(spec)), None)
@@ -49,7 +49,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     failback = {
         "auto_failback": "on",
         "auto_failback_interval": "5",
-    }  # reattaches a standby once it is streaming again
+    }  # auto_failback reattaches a standby once it is streaming again
     own |= {name: value for name, value in failback.items() if name not in stated}
     texts = {
         "pgpool.conf": pgpool_conf(spec, own, releases.OLDEST),

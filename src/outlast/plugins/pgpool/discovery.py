@@ -1,4 +1,4 @@
-"""Discovers the servers behind your Pgpool-II."""
+"""Discovers the servers behind a user's Pgpool-II."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ class PgpoolAttachment(ManagerAttachment):
     name = "pgpool"
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
-        """Add the backends, and Pgpool-II as the clients' route. A plain PostgreSQL server rejects the statement."""
+        """Record the backends as members, and Pgpool-II as the clients' route, in ``found``.
+
+        A plain PostgreSQL server rejects ``SHOW pool_nodes``, so this fails without Pgpool-II.
+        """
         backends = await fetch_within(connection, "SHOW pool_nodes", LOOK_TIMEOUT_S)
         found.members = [
             ListedMember(f"backend-{number}", host, int(port), False) for number, host, port, *_ in backends

@@ -37,7 +37,7 @@ class PgpoolEditor(ConfigEditor):
         return ["Make this change on every Pgpool-II instance.", _activation(change)]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Return instructions for applying the change by hand. The lease needs an agent, because Pgpool-II has none."""
+        """Return instructions for applying the change by hand. Pgpool-II has no lease, so that needs an agent."""
         settings = change.named("pgpool")
         lease_s = settings.pop(LEASE, None)
         lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in settings.items())

@@ -1,4 +1,4 @@
-"""pgpool.conf: the servers behind a Pgpool-II, its health checks and its pool.
+"""Imports pgpool.conf: the servers behind a Pgpool-II, its health checks and its connection pool.
 
 Source: Pgpool-II documentation, "Server Configuration".
 """
@@ -38,10 +38,10 @@ _RENAMED: Final = {
     "white_memqcache_table_list": "cache_safe_memqcache_table_list",
     "black_memqcache_table_list": "cache_unsafe_memqcache_table_list",
 }
-"""Old names and current ones. Source: release notes of Pgpool-II 4.0 and 4.2."""
+"""The current name of each renamed setting. Source: release notes of Pgpool-II 4.0 and 4.2."""
 
 _RANKS: Final = re.compile(r"/failover\.sh %d %P((?: [\w-]+=[0-9]{1,3})+)$")
-"""The failover command that ``outlast export`` writes."""
+"""Matches the failover command that ``outlast export`` writes, and captures the node priorities."""
 _ON: Final = ("on", "true", "yes", "1")
 _UNITS_MS: Final = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CHECK_TIMES: Final = (
@@ -55,7 +55,7 @@ _DEFAULTS: Final = (
     *("health_check_max_retries", "failover_on_backend_error", "search_primary_node_timeout"),
     "statement_level_load_balance",
 )
-"""Settings for which a lab has other values than Pgpool-II's defaults."""
+"""The settings for which a lab differs from Pgpool-II's defaults, so an import must set those defaults."""
 _WATCHDOG_DEFAULTS: Final = ("wd_interval", "wd_heartbeat_keepalive", "wd_heartbeat_deadtime")
 _WATCHDOG_TIMING: Final = re.compile(
     r"wd_(interval|heartbeat_(keepalive|deadtime)|life_point|lifecheck_method|remove_shutdown_nodes|\w+_removal_timeout)"
@@ -99,12 +99,12 @@ class PgpoolImporter:
     refusals = staticmethod(refusals)
 
     def fits(self, source: Source) -> bool:
-        """It names a backend, or has another setting that only Pgpool-II has."""
+        """Return whether the file names a backend, or has another setting that only Pgpool-II has."""
         own = r"^[ \t]*(backend_hostname\d+|backend_clustering_mode|num_init_children|sr_check_period)[ \t]*="
         return re.search(own, source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the backends as nodes and what Pgpool-II does with them."""
+        """Import the backends as nodes, and Pgpool-II's settings."""
         with draft.copy_of(self.name, At(source.file, None, "")):
             self._take(source, draft)
 
@@ -152,7 +152,7 @@ class PgpoolImporter:
 
 
 def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record what the lab sets although the file does not."""
+    """Record where the lab differs because it needs settings that the file lacks."""
     draft.logins.append(NeededLogin("replication", REPLICATION, None))
     if "listen_addresses" not in lines:
         draft.differ(
@@ -175,7 +175,11 @@ def _value(lines: Mapping[str, Assignment], name: str) -> str:
 
 
 def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
-    """Refuse a cluster whose servers do not use streaming replication, unless ``--system`` asks for one that does."""
+    """Check that the clustering mode is streaming replication.
+
+    Any other mode raises ConfigError. It only causes a warning if the mode is ``raw`` or ``--system`` was
+    given.
+    """
     if line := lines.get("backend_clustering_mode"):
         mode = line.value.lower()
     elif _value(lines, "replication_mode") in _ON:
@@ -269,7 +273,7 @@ def _flags(line: Assignment) -> str:
 
 
 def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
-    """Add a Pgpool-II for each member of the watchdog. Return whether there are several."""
+    """Add a Pgpool-II service for each further watchdog member. Return whether there are several members."""
     line = lines.get("use_watchdog")
     if line is None:
         return False
@@ -294,7 +298,7 @@ def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
 
 
 def _in_units(line: Assignment) -> str:
-    """Return a time of the health check as a whole number of the setting's own unit."""
+    """Convert a health check duration to whole seconds, or to milliseconds for ``connect_timeout``."""
     match = re.fullmatch(r"([0-9]{1,9}) *(ms|s|min|h|d|)", line.value)
     if match is None:
         raise line.at.error(f"must be an integer, got {shown(line.value)}")

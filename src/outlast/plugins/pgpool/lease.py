@@ -32,7 +32,7 @@ ANSWER_TIMEOUT_S: Final = 1.0
 LEASE_S_MIN: Final = 3
 WITHHELD: Final = "lease-withheld.json"
 WITHHELD_S: Final = 30.0
-"""The time that a failover has, after the lease has expired, to record a new primary.
+"""The seconds that a failover has, after the lease has expired, to record a new primary.
 
 After that, the failover counts as abandoned, and the old primary's lease can be renewed again.
 """

@@ -30,9 +30,9 @@ class NodeInfo:
     """A backend, as Pgpool-II reports it.
 
     Attributes:
-        status: Pgpool-II's own status for it: ``up``, ``down``, ``waiting`` or ``unused``.
+        status: The backend's status in Pgpool-II: ``up``, ``down``, ``waiting`` or ``unused``.
         pg_status: The status of the server when Pgpool-II last checked it.
-        role: The role that Pgpool-II assumes it has.
+        role: The role that Pgpool-II assumes for the backend.
         pg_role: The role that the server reports.
         lag_bytes: The replication lag.
     """
@@ -49,7 +49,7 @@ class NodeInfo:
 
     @property
     def attached(self) -> bool:
-        """Whether Pgpool-II routes clients to it."""
+        """Whether Pgpool-II routes clients to this backend."""
         return self.status in ("up", "waiting")
 
 
@@ -152,8 +152,8 @@ class Pcp:
     async def _call(self, tool: str, *arguments: str, timeout_s: float = CALL_TIMEOUT_S) -> str:
         done = await self._run(tool, arguments, timeout_s)
         if done.code != 0 and _DROPPED in done.stderr + done.stdout and tool not in _NOT_REPEATABLE:
-            # Pgpool-II restarts its PCP process a second after each failover or attach, and drops a connection
-            # that it has only just accepted.
+            # Retry once. Pgpool-II restarts its PCP process a second after each failover or attach, and drops
+            # a connection that it has only just accepted.
             done = await self._run(tool, arguments, timeout_s)
         if done.code != 0:
             lines = (done.stderr or done.stdout).strip().splitlines()

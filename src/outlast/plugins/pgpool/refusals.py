@@ -21,14 +21,15 @@ _FATAL: Final = re.compile(r"FATAL:\s+(?P<words>.*?parameter \"(?P<name>\w+)\".*
 
 
 def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
-    """Return the reason for each rejected setting, by name. If Pgpool-II is not installed, only flags are checked.
+    """Return the reason for each setting that Pgpool-II rejects, by name.
 
     Pgpool-II has no option to validate a file. However, ``pgpool reload`` parses the file before it looks for
     a running instance, and stops at the first invalid value. The cost is one run of a few milliseconds for
-    each invalid value, plus one.
+    each invalid value, plus one. If Pgpool-II is not installed, only the backend flags are checked.
     """
     refused_by_name = dict.fromkeys(unknown(parameters), "unknown Pgpool-II setting in the installed release")
-    for name, value in parameters.items():  # Pgpool-II's own error does not name the setting
+    # Check the flags here, because Pgpool-II's own error does not name the setting.
+    for name, value in parameters.items():
         if name.startswith("backend_flag") and not set(text(value).upper().split("|")) <= set(BACKEND_FLAGS):
             refused_by_name[name] = f"must contain only the flags {', '.join(BACKEND_FLAGS)}, got {value}"
     left = {name: text(value) for name, value in parameters.items() if name not in refused_by_name}

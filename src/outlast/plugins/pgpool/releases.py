@@ -1,4 +1,4 @@
-"""Differences between Pgpool-II releases. Each needs its own setting names, because it ignores unknown ones."""
+"""Differences between Pgpool-II releases. Names are translated, because a release ignores unknown settings."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.systems.programs import self_description
 Release = tuple[int, int, int]
 
 OLDEST: Final[Release] = (4, 3, 0)
-"""The release in Debian 12. Outlast's own settings use its names."""
+"""The oldest supported release, which Debian 12 ships. Outlast uses its setting names internally."""
 
 _RENAMED: Final[Mapping[str, tuple[Release, str]]] = {
     "socket_dir": ((4, 4, 0), "unix_socket_directories"),

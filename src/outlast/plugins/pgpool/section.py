@@ -1,4 +1,4 @@
-"""The section ``pgpool`` of a cluster file."""
+"""Declares the ``pgpool`` section of a cluster file."""
 
 from __future__ import annotations
 

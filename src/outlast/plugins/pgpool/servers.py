@@ -57,7 +57,7 @@ class BalancedServers(ReplicationCluster):
         """Return a node's backend number."""
         return settings.node_ids(self.spec)[node]
 
-    # status
+    # Status
 
     async def view(self) -> ClusterView:
         """Probe all nodes and balancers, and return the state of the cluster."""
@@ -95,7 +95,7 @@ class BalancedServers(ReplicationCluster):
         return attached_nodes(self.balancers.hosts, settings.node_ids(self.spec))
 
     async def _serves(self, way: str) -> bool:
-        """Return whether a query through a published port succeeds. A port that is not yet published passes."""
+        """Return whether a query through the published port ``way`` succeeds, or the port is not yet published."""
         return self.published(way) is None or await answers_query(self, [(way, self.spec.database)])
 
     async def _backend(self, node: str) -> NodeInfo | None:
@@ -144,7 +144,7 @@ class BalancedServers(ReplicationCluster):
         with (self.balancers.hosts[0].folder / command.LOG).open("a") as file:
             file.write(f"{timestamp()} {message}\n")
 
-    # processes
+    # Processes
 
     @property
     def _balancers_have_agents(self) -> bool:
@@ -155,7 +155,11 @@ class BalancedServers(ReplicationCluster):
         return (PROCESS, rest.PROCESS) if node in self.balancers.names else (POSTGRES,)
 
     async def start_node(self, node: str) -> None:
-        """Start Pgpool-II on a balancer, or the agent and the server, in its recorded role, on a database node."""
+        """Start Pgpool-II on a balancer, or the agent and the server on a database node.
+
+        The server starts in the role that the leadership record gives it, unless the failover command is
+        custom.
+        """
         if node in self.balancers.names:
             await self._start_balancer(self.lab.hosts[node])
             return
@@ -200,14 +204,14 @@ class BalancedServers(ReplicationCluster):
     async def _start_balancer(self, host: Host) -> None:
         process, address = self.balancers.process(host), self.spec.virtual_address()
         if address and await _runs(host, agent.PROCESS) and not await process.pids():
-            # A killed watchdog leader leaves the virtual IP on its host, where it conflicts with the new
-            # leader's.
+            # Release the virtual IP first. A killed watchdog leader leaves the IP on its host, where it
+            # conflicts with the new leader's copy.
             argv = ["sh", settings.COMMAND, "address-down", address]
             await host.run(Program("sh", argv, command.LOG), timeout_s=ATTACH_TIMEOUT_S)
         if self._balancers_have_agents:
             await self.start_agent(host.name)
         if rest.unavailable() is None:
-            await rest.start(host)  # first, because its imports take a second
+            await rest.start(host)  # start the API before Pgpool-II, because its imports take a second
         await process.start()
 
     async def _attach(self, node: str) -> None:
@@ -282,7 +286,7 @@ class BalancedServers(ReplicationCluster):
             (host.folder / command.LOG).parent.mkdir(exist_ok=True)
 
     def _orders(self, host: Host) -> dict[str, object]:
-        """Return the contents of ``orders.CONFIG``, which describes the cluster to a host's commands and agent."""
+        """Return the contents of ``agent_protocol.CONFIG``, which describes the cluster to a host's programs."""
         spec = self.spec
         return {
             "address": host.address,

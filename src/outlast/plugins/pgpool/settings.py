@@ -28,7 +28,7 @@ WATCHDOG_PORT: Final = 9000
 HEARTBEAT_PORT: Final = 9694
 PCP_USER: Final = "pcpadmin"
 AGENT_USER: Final = "agent"
-"""Not a PostgreSQL role. Its password is the token that authenticates requests to the agents."""
+"""The name under which the agents' shared token is stored as a password. It is not a PostgreSQL role."""
 
 MARGIN_S: Final = 5.0
 CONF: Final = "pgpool.conf"
@@ -45,9 +45,9 @@ PCP_PASSFILE: Final = "pcppass"
 LOG: Final = "log/pgpool.log"
 SERVICE: Final = "pgpool"
 PROMOTE_ONLY: Final = "promote-only"
-"""A special value of ``pgpool.failover_command`` that promotes the new main node without fencing.
+"""A special value of ``pgpool.failover_command`` that promotes a standby without fencing the old primary.
 
-It imitates a naive failover script, to demonstrate the consequences. See docs/concepts/track-record.md.
+The value imitates a naive failover script, to show the consequences. See docs/concepts/track-record.md.
 """
 
 LEASE: Final = "primary_lease"
@@ -81,10 +81,10 @@ PACES: Final[Mapping[str, HealthCheckPace]] = {
     "default": HealthCheckPace(5, 4, 2, 1),
     "fast": HealthCheckPace(1, 2, 1, 1),
 }
-"""The health checks of each profile.
+"""The health check timing of each profile.
 
-By default, Pgpool-II runs no health checks and therefore never fails over. ``default`` has the values of its
-examples, and ``fast`` has the shortest that settings in whole seconds allow.
+Pgpool-II itself runs no health checks by default. The ``default`` profile has the values of Pgpool-II's
+examples, and ``fast`` has nearly the shortest times that settings in whole seconds allow.
 """
 
 
@@ -215,7 +215,7 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
         "load_balance_mode": "on",
         "statement_level_load_balance": "on",
         "log_min_messages": "log",
-        # Pgpool-II's default. A primary that dies during this check stalls the failover.
+        # This is Pgpool-II's default. A primary that dies during the replication check stalls the failover.
         "sr_check_period": "10",
         "sr_check_user": SUPERUSER,
         "sr_check_database": "postgres",

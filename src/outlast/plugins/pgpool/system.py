@@ -86,7 +86,8 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
             return "a pgpool cluster requires a service with kind: pgpool"
         if not spec.image and "pgpool" not in spec.bin:
             own = settings.own_parameters(spec)
-            own.pop("use_watchdog", None)  # invalid without the other watchdog settings
+            # Skip use_watchdog, which Pgpool-II rejects without the other watchdog settings.
+            own.pop("use_watchdog", None)
             for name, reason in refusals(own).items():
                 return f"pgpool.{name}: {reason}"
         if spec.watchdog:
@@ -202,7 +203,10 @@ def _illegal_lease(spec: ClusterSpec) -> str | None:
 
 
 async def _set_up_recovery(cluster: PgpoolCluster) -> None:
-    """Create the online recovery functions, unless the user supplies a recovery script and so also the extension."""
+    """Create the SQL functions for online recovery.
+
+    This is skipped if the user sets a recovery script, because the user then also supplies the extension.
+    """
     if "recovery_1st_stage_command" not in PGPOOL.of(cluster.spec):
         primary = cluster.spec.primary().name
         connection = await cluster.connect(
@@ -228,7 +232,7 @@ async def _rest_missing(lab: Lab, host: Host) -> str:
 
 
 class PgpoolService(SystemService):
-    """A Pgpool-II instance."""
+    """Declares Pgpool-II as a kind of service in a cluster."""
 
     kind = "pgpool"
     role = Role.BALANCER

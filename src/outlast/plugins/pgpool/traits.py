@@ -1,4 +1,4 @@
-"""The traits of Pgpool-II."""
+"""Declares what the Pgpool-II system supports, such as its route and its virtual IP."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def _virtual_address(spec: ClusterSpec) -> str | None:
-    from outlast.plugins.pgpool.section import delegate_ip  # lazy: it imports pydantic
+    from outlast.plugins.pgpool.section import delegate_ip  # imported lazily: the module imports pydantic
 
     return delegate_ip(spec)
 

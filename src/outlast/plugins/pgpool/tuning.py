@@ -1,4 +1,4 @@
-"""The timeout of Pgpool-II that ``outlast tune`` varies, and how long a stall it tolerates."""
+"""The setting that ``outlast tune`` varies (health check retries), and the stall that each value tolerates."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from outlast.systems.tuning import Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+    """Return two limits, in seconds, on a stall of the primary.
 
-    To cause a failover, a stall must last until the final retry of a health check.
+    A stall below the first limit never causes a failover, and a stall above the second always does. To cause
+    a failover, a stall must last until the final retry of a health check.
     """
     checks = settings.pace(spec)
     retries_s = checks.retries * (checks.timeout_s + checks.delay_s)

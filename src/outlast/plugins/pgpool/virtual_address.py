@@ -15,7 +15,8 @@ from outlast.net.rtnetlink import RtNetlink
 DEVICE: Final = "eth0"
 PING_TIMEOUT_S: Final = 1.0
 _ARP: Final = 0x0806
-_REQUEST: Final = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)  # Ethernet, IPv4, address lengths, request
+# ARP header: Ethernet, IPv4, address lengths, request
+_REQUEST: Final = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)
 
 
 def hold(address: str, *, held: bool) -> None:

@@ -1,1 +1,1 @@
-"""The rules of a review for Pgpool-II."""
+"""Configuration review rules for Pgpool-II."""

@@ -45,7 +45,10 @@ def _checked_backends(deployment: Deployment) -> list[PgpoolBackend]:
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="health_check_period = 0", good=_PERIOD),
 )
 def check_health_checks(deployment: Deployment) -> Iterator[Problem]:
-    """A server that is left out on purpose, while others are checked, gets only a warning."""
+    """Report backends whose health checks are off.
+
+    The finding is uncertain if other backends are checked, because the omission may be deliberate.
+    """
     for pgpool in promoting(deployment):
         unchecked = [
             backend for backend in pgpool.backends if backend.health_value("health_check_period") <= 0
@@ -69,7 +72,7 @@ def check_health_checks(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="health_check_period = 120", good=_PERIOD),
 )
 def check_period(deployment: Deployment) -> Iterator[Problem]:
-    """The period adds to every failover."""
+    """Report a ``health_check_period`` of a minute or more, which delays failure detection."""
     for backend in _checked_backends(deployment):
         if (seconds := backend.health_value("health_check_period")) >= _SLOW_S:
             yield Problem(backend.health_setting("health_check_period"), {"seconds": seconds})
@@ -89,7 +92,7 @@ def check_period(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """Zero turns the timeout off."""
+    """Report a ``health_check_timeout`` of 100 s or more, or of 0, which turns the timeout off."""
     for backend in _checked_backends(deployment):
         if not 0 < backend.health_value("health_check_timeout") < _LONG_TIMEOUT_S:
             yield Problem(backend.health_setting("health_check_timeout"))
@@ -112,7 +115,7 @@ def check_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_retries(deployment: Deployment) -> Iterator[Problem]:
-    """By default, a check is not repeated."""
+    """Report health checks without retries, which is Pgpool-II's default."""
     for backend in _checked_backends(deployment):
         if backend.health_value("health_check_max_retries") == 0:
             yield Problem(backend.health_setting("health_check_max_retries"))
@@ -135,7 +138,10 @@ def check_retries(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_retry_time(deployment: Deployment) -> Iterator[Problem]:
-    """The larger of the two settings is reported."""
+    """Report health check retries whose delays add up to a minute or more.
+
+    The finding points at the retry count or the retry delay, whichever is larger.
+    """
     keys = ("health_check_max_retries", "health_check_retry_delay")
     for backend in _checked_backends(deployment):
         retries, delay_s = map(backend.health_value, keys)
@@ -156,7 +162,7 @@ def check_retry_time(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="failover_command = ''", good=_FAILOVER),
 )
 def check_failover_command(deployment: Deployment) -> Iterator[Problem]:
-    """Pgpool-II itself only detaches a server."""
+    """Report a missing ``failover_command``, without which Pgpool-II only detaches a failed primary."""
     if _has_other_manager(deployment):
         return
     for pgpool in deployment.pgpools:
@@ -181,7 +187,10 @@ def check_failover_command(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_one_manager(deployment: Deployment) -> Iterator[Problem]:
-    """A repmgr that is set to manual failover leaves the decision to Pgpool-II."""
+    """Report a ``failover_command`` in a cluster where Patroni or repmgr also promotes standbys.
+
+    repmgr with manual failover is exempt, because it leaves the decision to Pgpool-II.
+    """
     if deployment.configured("patroni") or any(node.may_lead for node in deployment.repmgr_nodes):
         yield from (
             Problem(pgpool["failover_command"])
@@ -207,7 +216,10 @@ def check_one_manager(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_successor(deployment: Deployment) -> Iterator[Problem]:
-    """A script without any argument must find out everything itself."""
+    """Report a ``failover_command`` whose placeholders do not name the standby to promote.
+
+    A command without any placeholder is exempt, because that script must inspect the cluster itself.
+    """
     for pgpool in promoting(deployment):
         command = pgpool["failover_command"]
         if "%" in command.text and not re.search("%[Hm]", command.text):
@@ -231,7 +243,10 @@ def check_successor(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_follow_command(deployment: Deployment) -> Iterator[Problem]:
-    """With two servers, no standby is left to follow."""
+    """Report a missing ``follow_primary_command`` with three or more servers.
+
+    With two servers, a failover leaves no other standby to repoint.
+    """
     for pgpool in promoting(deployment):
         has_command = pgpool["follow_primary_command"].text or pgpool["follow_master_command"].text
         if pgpool.uses_streaming and len(pgpool.backends) > 2 and not has_command:
@@ -255,10 +270,14 @@ def check_follow_command(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_flags(deployment: Deployment) -> Iterator[Problem]:
-    """These flags are meant for servers that another program fails over."""
+    """Report a ``backend_flag`` that prevents a failover, although Pgpool-II is meant to promote.
+
+    DISALLOW_TO_FAILOVER and ALWAYS_PRIMARY are meant for servers that another program fails over.
+    """
     for pgpool in promoting(deployment):
         for flag in (backend["backend_flag"] for backend in pgpool.backends):
-            if pgpool.follows_endpoint:  # failover_command may be what is left over
+            # Here the flags may be intended, and failover_command may be a leftover.
+            if pgpool.follows_endpoint:
                 yield Problem(flag, is_certain=False)
             elif re.search("disallow|always", flag.word):
                 yield Problem(flag, fix=flag.set_to("ALLOW_TO_FAILOVER"))
@@ -277,7 +296,10 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_role_login(deployment: Deployment) -> Iterator[Problem]:
-    """The default is a role that rarely exists, or none in newer releases."""
+    """Report an ``sr_check_user`` that is empty or ``nobody``, so Pgpool-II cannot find the primary.
+
+    Older releases default to ``nobody``, a role that rarely exists. Newer releases have no default.
+    """
     for pgpool in promoting(deployment):
         if pgpool.uses_streaming and pgpool.value("sr_check_user") in ("", "nobody"):
             yield Problem(pgpool["sr_check_user"])
@@ -301,7 +323,10 @@ def check_role_login(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_failover_triggers(deployment: Deployment) -> Iterator[Problem]:
-    """The first setting is on by default, and had another name before 4.0."""
+    """Report settings that detach a server after one broken connection, without a health check.
+
+    ``failover_on_backend_error`` is on by default, and was named ``fail_over_on_backend_error`` before 4.0.
+    """
     for pgpool in deployment.pgpools:
         if all("DISALLOW_TO_FAILOVER" in backend.flags for backend in pgpool.backends):
             continue

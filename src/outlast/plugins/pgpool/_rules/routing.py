@@ -34,7 +34,7 @@ _MODES_WITHOUT_PRIMARY: Final = {
 
 @MISSPELT_KEY
 def check_spelling(deployment: Deployment) -> Iterator[Problem]:
-    """Pgpool-II skips a key that it does not know."""
+    """Report a key that looks like a misspelt failover setting. Pgpool-II ignores unknown keys."""
     for pgpool in deployment.pgpools:
         yield from misspelt(pgpool.settings, _VITAL_KEYS)
 
@@ -55,7 +55,7 @@ def check_spelling(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_backends_differ(deployment: Deployment) -> Iterator[Problem]:
-    """Two backends must not be the same server."""
+    """Report two backends with the same host and port."""
     for pgpool in deployment.pgpools:
         yield from repeated(
             replace(backend["backend_hostname"], value=f"{host}:{backend.port}")
@@ -81,7 +81,11 @@ def check_backends_differ(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_backend_hosts(deployment: Deployment) -> Iterator[Problem]:
-    """The local socket may be meant, unless another backend was given two hosts."""
+    """Report a ``backend_port`` without a matching ``backend_hostname``.
+
+    The user may mean the local socket. The finding is therefore uncertain unless another backend has two
+    different hosts, which suggests a mistyped backend number.
+    """
     for service, pgpool in zip(deployment.configured("pgpool"), deployment.pgpools, strict=True):
         for number, port in pgpool.numbered("backend_port").items():
             key = f"backend_hostname{number}"
@@ -98,7 +102,10 @@ def check_backend_hosts(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _rival_hosts(lines: Sequence[FileSetting], file: str) -> list[FileSetting]:
-    """Return the lines of a file that give one backend different hosts. The sample file's localhost is left out."""
+    """Return the lines of a file that assign different hosts to the same backend.
+
+    ``localhost`` is ignored, because it is the value in Pgpool-II's sample file.
+    """
     hosts = [
         at
         for at in lines
@@ -124,7 +131,7 @@ def _rival_hosts(lines: Sequence[FileSetting], file: str) -> list[FileSetting]:
     ),
 )
 def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
-    """A witness, or a node that is never promoted, need not be listed."""
+    """Report fewer backends than there are nodes. repmgr witnesses and priority 0 nodes do not count."""
     never_primary = sum(node.is_witness or node.number("priority") <= 0 for node in deployment.repmgr_nodes)
     for pgpool in deployment.pgpools:
         if len(pgpool.backends) < deployment.node_count - never_primary and not pgpool.follows_endpoint:
@@ -147,7 +154,7 @@ def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_listener(deployment: Deployment) -> Iterator[Problem]:
-    """An empty value leaves only the Unix socket."""
+    """Report a ``listen_addresses`` that is only localhost, or empty, which leaves only the Unix socket."""
     for pgpool in deployment.pgpools:
         addresses = pgpool.value("listen_addresses").replace(",", " ").split()
         if all(deployment.addresses.machine(address) == "localhost" for address in addresses):
@@ -170,7 +177,7 @@ def check_listener(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_mode(deployment: Deployment) -> Iterator[Problem]:
-    """With one server, the mode does not matter."""
+    """Report a clustering mode that does not look for the primary, if there are several backends."""
     for pgpool in deployment.pgpools:
         mode = pgpool["backend_clustering_mode"]
         if mode.word in _MODES_WITHOUT_PRIMARY and len(pgpool.backends) > 1:
@@ -197,7 +204,10 @@ def check_mode(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_load_balancing(deployment: Deployment) -> Iterator[Problem]:
-    """A server without a weight gets no reads."""
+    """Report load balancing that can serve stale reads, unless commits use ``remote_apply``.
+
+    At least two backends must have a weight, because a backend with weight 0 gets no balanced reads.
+    """
     for server in deployment.parameter_sets:
         if server.is_synchronous and server.choice("synchronous_commit") == "remote_apply":
             return

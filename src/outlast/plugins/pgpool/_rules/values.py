@@ -1,4 +1,4 @@
-"""Rules for the values in pgpool.conf. A setting that Outlast does not know is not judged."""
+"""Rules for the values in pgpool.conf. Settings that Outlast does not know are not checked."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from outlast.plugins._deployment.model.pgpool_values import (
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 _VARIABLE: Final = re.compile(r"[A-Z][A-Z0-9_]+")
-"""A value such as BACKEND_PORT, which a script may replace."""
+"""Matches a value that looks like a placeholder for a script to replace, such as BACKEND_PORT."""
 
 
 def _literal_lines(deployment: Deployment) -> Iterator[tuple[PgpoolInstance, FileSetting]]:
-    """Yield each line whose value is certainly what Pgpool-II reads, even if a later line overrides it."""
+    """Yield each assignment with a literal value, even if a later line overrides it."""
     for service, pgpool in zip(deployment.configured("pgpool"), deployment.pgpools, strict=True):
         for at in literal_assignments(service.host, "pgpool", service.config):
             yield pgpool, at
@@ -39,7 +39,7 @@ def _counts(pgpool: PgpoolInstance, at: FileSetting) -> bool:
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """Pgpool-II is more lenient than PostgreSQL, so its own grammar decides."""
+    """Report syntax errors by Pgpool-II's grammar, which is more lenient than PostgreSQL's."""
     for service in deployment.configured("pgpool"):
         for at, reason in pgpool_syntax_errors(service.host, service.config):
             yield Problem(at, {"reason": reason})
@@ -64,7 +64,11 @@ INVALID_VALUE: Final = ReviewRule(
 
 @INVALID_VALUE
 def check_integers(deployment: Deployment) -> Iterator[Problem]:
-    """Releases before 4.2, which lack backend_clustering_mode, ignore whatever follows the digits."""
+    """Report an integer setting with an invalid value.
+
+    Releases before 4.2 ignore text after the digits. The finding can therefore be uncertain if the file lacks
+    ``backend_clustering_mode``, which 4.2 introduced.
+    """
     for pgpool, at in _literal_lines(deployment):
         integer = integer_of(at.key)
         if integer and not integer.accepts(at.text):
@@ -77,7 +81,10 @@ def check_integers(deployment: Deployment) -> Iterator[Problem]:
 
 @INVALID_VALUE
 def check_choices(deployment: Deployment) -> Iterator[Problem]:
-    """A word that is unlike all known ones may be that of a newer release."""
+    """Report an enumerated setting with an unknown value.
+
+    The finding is uncertain unless the value resembles a known value, because a newer release may accept it.
+    """
     for pgpool, at in _literal_lines(deployment):
         choices = CHOICES.get(at.key)
         if choices is None or at.text.lower() in choices:
@@ -92,7 +99,7 @@ def check_choices(deployment: Deployment) -> Iterator[Problem]:
 
 @INVALID_VALUE
 def check_flags(deployment: Deployment) -> Iterator[Problem]:
-    """Pgpool-II neither trims a flag nor ignores its case."""
+    """Report unknown or contradictory backend flags. Flags are case-sensitive and are not trimmed."""
     for _, at in _literal_lines(deployment):
         if not is_flags(at.key):
             continue
@@ -121,7 +128,10 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_switches(deployment: Deployment) -> Iterator[Problem]:
-    """Pgpool-II starts all the same, so only the line that counts matters."""
+    """Report a boolean setting that is neither on nor off.
+
+    Pgpool-II starts anyway, so a line that a later line overrides is not reported.
+    """
     for pgpool, at in _literal_lines(deployment):
         if at.key in SWITCHES and as_boolean(at.text) is None and _counts(pgpool, at):
             yield Problem(at, {"stated": at.text})

@@ -22,7 +22,10 @@ def _members(deployment: Deployment) -> list[PgpoolInstance]:
 
 
 def _needs_every_member(pgpool: PgpoolInstance) -> bool:
-    """One of two is no majority, unless half the votes suffice or the lost member stops counting."""
+    """Return whether the watchdog has two members and needs both for a quorum.
+
+    One member is enough if half of the votes suffice, or if a lost member is removed after a timeout.
+    """
     if pgpool.is_on("enable_consensus_with_half_votes") or pgpool.number("wd_lost_node_removal_timeout"):
         return False
     return len(pgpool.watchdog_members) == 2
@@ -34,7 +37,7 @@ def _example(bad: str, good: str, files: str = "*/pgpool.conf") -> RuleExample:
 
 @DUPLICATE_IDENTITY
 def check_node_ids(deployment: Deployment) -> Iterator[Problem]:
-    """Each member needs its own pgpool_node_id."""
+    """Report watchdog members that have the same ``pgpool_node_id``."""
     services = (
         service for service in deployment.running("pgpool") if PgpoolInstance.of(service).watchdog_members
     )
@@ -54,7 +57,7 @@ def check_node_ids(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_watchdog_is_on(deployment: Deployment) -> Iterator[Problem]:
-    """Only the watchdog lets instances agree on a failover."""
+    """Report an instance that promotes standbys without the watchdog, and so decides on failovers alone."""
     for pgpool in promoting(deployment):
         if not pgpool.is_on("use_watchdog"):
             yield Problem(pgpool["use_watchdog"])
@@ -72,7 +75,7 @@ def check_watchdog_is_on(deployment: Deployment) -> Iterator[Problem]:
     example=_example("# hostname2 = '10.0.0.3'", "hostname2 = '10.0.0.3'"),
 )
 def check_member_count(deployment: Deployment) -> Iterator[Problem]:
-    """The quorum must survive the loss of a host."""
+    """Report a watchdog with two members that loses its quorum when either host fails."""
     for pgpool in _members(deployment):
         if _needs_every_member(pgpool):
             yield Problem(pgpool["use_watchdog"], is_certain=pgpool.settings.root.is_certain)
@@ -91,7 +94,11 @@ def check_member_count(deployment: Deployment) -> Iterator[Problem]:
     example=_example("failover_when_quorum_exists = off", "failover_when_quorum_exists = on"),
 )
 def check_quorum(deployment: Deployment) -> Iterator[Problem]:
-    """A minority must not fail over. With two members, the correction alone would prevent every failover of a host."""
+    """Report that ``failover_when_quorum_exists`` is off, which lets a minority start a failover.
+
+    With two members, the advice is to add a third first. Otherwise the loss of a host would end the quorum
+    and so prevent the failover.
+    """
     for pgpool in _members(deployment):
         if not pgpool.is_on("failover_when_quorum_exists"):
             words = {"first": "Add a third member, and then set"} if _needs_every_member(pgpool) else {}
@@ -110,7 +117,7 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
     example=_example("failover_require_consensus = off", "failover_require_consensus = on"),
 )
 def check_consensus(deployment: Deployment) -> Iterator[Problem]:
-    """Most members must see the failure."""
+    """Report that ``failover_require_consensus`` is off, so one member's vote starts a failover."""
     for pgpool in _members(deployment):
         if not pgpool.is_on("failover_require_consensus"):
             yield Problem(pgpool["failover_require_consensus"])
@@ -130,7 +137,7 @@ def check_consensus(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_votes(deployment: Deployment) -> Iterator[Problem]:
-    """Each failed health check would count as a vote."""
+    """Report the setting that lets one member's repeated health check failures count as several votes."""
     for pgpool in _members(deployment):
         if pgpool.is_on("allow_multiple_failover_requests_from_node"):
             yield Problem(pgpool["allow_multiple_failover_requests_from_node"])
@@ -148,7 +155,7 @@ def check_votes(deployment: Deployment) -> Iterator[Problem]:
     example=_example("wd_heartbeat_deadtime = 120", "wd_heartbeat_deadtime = 30"),
 )
 def check_deadtime(deployment: Deployment) -> Iterator[Problem]:
-    """The setting applies only to the life check by heartbeat."""
+    """Report a ``wd_heartbeat_deadtime`` of a minute or more, if the life check uses heartbeats."""
     for pgpool in _members(deployment):
         seconds = pgpool.number("wd_heartbeat_deadtime")
         if seconds >= _SLOW_S and pgpool.value("wd_lifecheck_method") == "heartbeat":
@@ -172,7 +179,10 @@ def check_deadtime(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_heartbeats(deployment: Deployment) -> Iterator[Problem]:
-    """A setting can list several addresses of one member, separated by semicolons."""
+    """Report a watchdog member that no ``heartbeat_hostname`` setting names.
+
+    One such setting can list several addresses, separated by semicolons.
+    """
     machine = deployment.addresses.machine
     for pgpool in _members(deployment):
         lists = pgpool.numbered("heartbeat_hostname").values()
@@ -197,7 +207,10 @@ def check_heartbeats(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_members_agree(deployment: Deployment) -> Iterator[Problem]:
-    """Two names may mean one host, so only different addresses are certain."""
+    """Report watchdog members whose backends, virtual IP or ``wd_authkey`` differ.
+
+    Different backend hosts are certain only as IP addresses, because two names may refer to one host.
+    """
     members = _members(deployment)
     for number in sorted({backend.number for pgpool in members for backend in pgpool.backends}):
         stated = [pgpool[f"backend_hostname{number}"] for pgpool in members]

@@ -25,7 +25,7 @@ STOP_TIMEOUT_S: Final = 20.0
 QUEUED_CHANGE_S: Final = 5.0
 POLL_S: Final = 0.1
 _OFF: Final = ("", "off", "0")
-_MEMCACHED: Final = "2"  # as pcp_pool_status prints memqcache_method
+_MEMCACHED: Final = "2"  # the memqcache_method value that pcp_pool_status prints for memcached
 
 
 T = TypeVar("T")
@@ -293,7 +293,7 @@ class Balancer:
             return took_s
 
     async def recover(self, number: int) -> None:
-        """Rebuild a node from the primary with online recovery. Pgpool-II requires that it is detached first."""
+        """Rebuild a node from the primary with online recovery, detaching it first as Pgpool-II requires."""
         async with self._acting:
             backend = await self.backend(number)
             if (await self.settings()).get("recovery_1st_stage_command", "") in _OFF:
@@ -386,10 +386,12 @@ class Balancer:
 
     @contextlib.asynccontextmanager
     async def _changing_backends(self) -> AsyncIterator[None]:
-        """After a block that waits for a backend's new status, also wait until Pgpool-II serves clients again.
+        """Wrap a change of a backend's status, and afterwards wait until Pgpool-II serves clients again.
 
-        Pgpool-II shows the new status first. It then runs the failover command, and kills the children that use the
-        backend, with any client that has connected meanwhile. Its last step is to replace its PCP listener.
+        Pgpool-II shows the new status first. It then runs the failover command, and kills the child processes
+        that use the backend, disconnecting any client that has connected meanwhile. Its last step is to
+        replace its PCP listener, so a new listener PID shows that the change is complete.
+
         Source: failover() in Pgpool-II's src/main/pgpool_main.c.
         """
         before = await self._asked(self._process.pcp_listener())
@@ -409,7 +411,7 @@ class Balancer:
             await self._until(unmet, QUEUED_CHANGE_S, "Pgpool-II to serve clients again")
 
     async def _asked(self, call: Awaitable[T]) -> T:
-        """Await a call to Pgpool-II. Raises ApiError 503 if it does not respond, or 502 if it rejects the call."""
+        """Await a call to Pgpool-II. Raises ApiError 503 if Pgpool-II does not respond, or 502 if it refuses."""
         try:
             return await call
         except (ClusterError, HostError) as error:
@@ -426,9 +428,10 @@ class Balancer:
         return "" if backend.pool.attached == wanted else f"the backend status is {backend.pool.status}"
 
     async def _one_leads(self, wanted: Callable[[int], bool]) -> str:
-        """Return "" if exactly one server accepts writes, it is ``wanted``, and Pgpool-II reports it as the primary.
+        """Return "" once the expected primary is in place, and otherwise describe the current state.
 
-        Otherwise, describe the current state.
+        Exactly one server must accept writes, its number must satisfy ``wanted``, and Pgpool-II must report
+        it as the primary.
         """
         backends = await self.backends()
         writable = [backend.pool.number for backend in backends if backend.server.writable]
