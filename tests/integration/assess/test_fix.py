@@ -10,7 +10,7 @@ from scripted_labs import Happening, ScriptedLabs, report_of
 from outlast.config import load_cluster
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._review import ReviewItem
-from outlast.history.assessment import ConfigChange
+from outlast.history.assessment import ConfigChange, FindingKind
 from outlast.history.assessment_store import load_assessment
 from outlast.report.assessment import html, junit
 from outlast.report.assessment.terminal import print_assessment_summary
@@ -120,3 +120,32 @@ async def test_the_corrections_get_a_round_before_a_remedy_that_erases_data(
     error = ReviewItem(file="db1.yml", line=5, severity="error", summary="pg_hba rejects the login")
     result = await assess(ScriptedLabs(script), review=(error,))
     assert result.recommendation.settings == ({} if corrections_help else erase.settings)
+
+
+async def test_a_setting_is_not_credited_with_a_finding_whose_cause_it_does_not_address(assess, monkeypatch):
+    timeline, sync, strict = (
+        Remedy(settings, "")
+        for settings in ({"patroni.check_timeline": True}, {"sync": "on"}, {"sync": "strict"})
+    )
+
+    def remedies(_self, _spec, symptom):
+        if symptom.kind is not FindingKind.LOST_WRITES:
+            return [Remedy({"patroni.retry_timeout": 4}, "")]
+        return [timeline, sync, strict] if symptom.drill.name == "partition" else [sync]
+
+    def script(drill, spec):
+        if spec.patroni:
+            return Happening()
+        if drill.name == "blip":
+            return Happening(outage_s=98.0)
+        return Happening(
+            lost=5,
+            loss_cause="rewound" if drill.name == "partition" else "async",
+        )
+
+    monkeypatch.setattr(type(system("patroni")), "remedies", remedies)
+    result = await assess(ScriptedLabs(script), rto_s=30)
+    credited = [finding.remedy.settings for finding in result.findings]
+    whole_change = {**timeline.settings, "patroni.retry_timeout": 4}
+    assert result.recommendation.settings == whole_change
+    assert credited[:2] == [timeline.settings, whole_change]

@@ -172,12 +172,12 @@ def _proposals(
             own = {key: added.get(key, value) for key, value in candidate.settings.items()}
             is_new = not any(candidate.settings.items() <= earlier.items() for earlier in tried)
             if is_new and isinstance(lead.trial_with({**settings, **added, **own}), Trial):
-                yield (
-                    finding,
-                    Remedy(
-                        own, candidate.cost if own == candidate.settings or own.keys() - added.keys() else ""
-                    ),
-                )
+                if candidate not in finding.candidates() and finding.symptom.causes:
+                    # The reused remedy does not address this finding's cause, so it gets no credit for it.
+                    yield finding, Remedy({}, "")
+                    break
+                adds_cost = own == candidate.settings or own.keys() - added.keys()
+                yield finding, Remedy(own, candidate.cost if adds_cost else "")
                 added |= own
                 served.append((finding, candidate))
                 chosen.append((finding.kind, candidate))

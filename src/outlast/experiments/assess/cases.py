@@ -335,13 +335,14 @@ class Confirmed:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
 
         If a change is recommended and the finding fails the assessment, the remedy is the finding's part of that
-        change. Otherwise it is the smallest candidate that has not been refuted.
+        change, or all of it if no part addresses the finding's cause. Otherwise it is the smallest candidate that has
+        not been refuted.
         """
         if (fix := self.case._fix) and not self.is_accepted:
             attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
             if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
                 return None
-            own = own or fix.change
+            own = own if own and own.settings else fix.change
             return Remedy(
                 {key: fix.change.settings.get(key, value) for key, value in own.settings.items()}, own.cost
             ), attempt
