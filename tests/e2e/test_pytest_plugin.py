@@ -56,6 +56,8 @@ def test_a_fault_that_does_not_bite_is_no_proof(ha_cluster, monkeypatch):
             raise AssertionError("never reached")
     with pytest.raises(AssertionError, match="1 of 1 acknowledged writes are lost: 7"):
         ha_cluster.assert_no_lost_writes([7], query="SELECT 8")
+    with pytest.raises(outlast.OutlastError, match="pass the values that your application committed"):
+        ha_cluster.assert_no_lost_writes(exactly_once=True)
 """
 
 FAILS = """

@@ -172,7 +172,7 @@ class ClusterHandle(ABC):
                 raise ClusterError(f"{view.primary or 'no node'} is accepting writes")
             return view.primary
 
-        return self._wait_for(reached, f"{self.name} to be {what}", timeout_s or limit)
+        return self._wait_for(reached, f"{self.name} to be {what}", limit if timeout_s is None else timeout_s)
 
     def _wait_for(self, condition: Callable[[], T], name: str, timeout_s: float | None) -> T:
         limit = timeout_s if timeout_s is not None else self.limits.ready_s

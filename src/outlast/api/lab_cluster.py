@@ -416,7 +416,7 @@ class OwnCluster(ClusterHandle):
         Without arguments, this checks the latest recording, and stops it first if it is still running. With
         arguments, it checks your application's writes; see ``Cluster.assert_no_lost_writes``.
         """
-        if acknowledged is not None or table is not None or query is not None or database is not None:
+        if exactly_once or any(value is not None for value in (acknowledged, table, column, query, database)):
             super().assert_no_lost_writes(
                 acknowledged,
                 table=table,
