@@ -180,3 +180,9 @@ def test_every_export_format_has_a_round_trip_case() -> None:
     assert {format for format, *_ in CASES} == set(EXPORTS)
     for format in ("jepsen-edn", "json"):
         assert len(read_history_text(written(History(sketch("")), format), format)[0].ops) == 0
+
+
+@pytest.mark.parametrize("function", ["dequeue", "pop"])
+def test_a_removal_is_invoked_without_its_result(function: str) -> None:
+    invocation, completion = written(History(sketch(f"0 does {function} 7")), "jepsen-edn").splitlines()
+    assert ":value nil" in invocation and ":value 7" in completion

@@ -10,7 +10,7 @@ import numpy as np
 
 from outlast.history.op import NEVER, NONE, Ops, Outcome
 
-QUESTIONS: Final = frozenset({"read", "get", "dequeue", "drain", "generate", "acquire", "release"})
+QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "generate", "acquire", "release"})
 """The functions that are invoked without a value, and whose completion carries the result."""
 READS: Final = frozenset({"r", ":r", "read", ":read"})
 WRITES: Final = frozenset({"w", ":w", "write", ":write"})
