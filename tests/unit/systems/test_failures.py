@@ -13,6 +13,7 @@ from outlast.config.writing import written_drill
 from outlast.errors import ConfigError
 from outlast.experiments.assess.experiment import experiment_of
 from outlast.history.assessment import FindingKind
+from outlast.plugins.patroni.failures import replication_mode
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
@@ -219,3 +220,9 @@ def test_a_standby_stays_away_until_repmgr_would_have_fenced_the_primary():
     cluster = ("repmgr", "nodes=2", "sync=off", "ports={}", "postgresql.parameters.wal_sender_timeout=20s")
     assert failures(*cluster, *fence)["standby-power-off"].drill.timeline[0].heal > 20 + 40
     assert failures(*cluster)["standby-power-off"].drill.timeline[0].heal < 20
+
+
+@pytest.mark.parametrize(("value", "is_strict"), [("'off'", False), ("'no'", False), ("1", True)])
+def test_strict_mode_is_read_as_patroni_reads_it(value: str, is_strict: bool) -> None:
+    spec = load_cluster("patroni", [f"patroni.synchronous_mode_strict={value}"])
+    assert replication_mode(spec).is_strict is is_strict

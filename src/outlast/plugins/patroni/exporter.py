@@ -35,7 +35,9 @@ class PatroniProbe:
         for node, is_alive in zip(config.nodes, alive, strict=True):
             member = _parsed(keys.get(f"members/{node.name}"))
             tags = member.get("tags")
-            is_barred = isinstance(tags, dict) and bool(tags.get("nofailover"))
+            is_barred = isinstance(tags, dict) and bool(
+                tags.get("nofailover", tags.get("failover_priority") == 0)
+            )
             can = stored is not None and not is_barred and not settings.get("pause")
             if config.sync != "off":
                 can = can and node.name in str(synchronous.get("sync_standby") or "").split(",")

@@ -11,6 +11,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.history._lab_differences import MANAGER_STAYS_DOWN
 from outlast.history.assessment import UntestedItem
+from outlast.plugins._deployment.formats.patroni import parse_bool
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.sites import sites
@@ -50,9 +51,9 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
     mode = str(dynamic["synchronous_mode"]).lower()
     standbys = [node for node in sites(spec)[0].nodes if node.role != "primary"]
     return ReplicationMode(
-        is_synchronous=mode in ("true", "on", "quorum"),
+        is_synchronous=mode == "quorum" or bool(parse_bool(mode)),
         is_quorum=mode == "quorum",
-        is_strict=bool(dynamic["synchronous_mode_strict"]),
+        is_strict=bool(parse_bool(dynamic["synchronous_mode_strict"])),
         count=int(str(dynamic.get("synchronous_node_count", 1))),
         fewest=1,
         standbys=sum(not settings.member_tags(node).get("nosync") for node in standbys),

@@ -52,7 +52,7 @@ _FIRST_WITH: Final[Mapping[int, tuple[int, int]]] = {
 }
 """The first pgBackRest release that supports each PostgreSQL major version. Source: pgBackRest's release notes."""
 
-_SEGMENT_END: Final = re.compile(r"ERROR: \[\d+\]: (?P<words>.*)", re.DOTALL)
+_ERROR_LINE: Final = re.compile(r"ERROR: \[\d+\]: (?P<words>.*)", re.DOTALL)
 
 Kind = Literal["full", "diff", "incr"]
 
@@ -290,7 +290,7 @@ def _socket(server: PostgresServer) -> list[str]:
 def _check(done: Completed, failed: str) -> None:
     if done.code != 0:
         said = (done.stderr or done.stdout).strip()
-        match = _SEGMENT_END.search(said)
+        match = _ERROR_LINE.search(said)
         raise ClusterError(f"{failed}: {' '.join((match['words'] if match else said).split())}")
 
 
