@@ -28,15 +28,19 @@ They are raised because imports create few cycles, and the default thresholds co
 time.
 """
 
-COMMON: Final = ("drill", "suite", "assess", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
+COMMON: Final = ("assess", "drill", "suite", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
 """The commands that ``--help`` describes. It lists the others by name."""
 
 FIRST_STEPS: Final = (
-    ("outlast doctor", "Check this machine"),
-    ("outlast drill primary-power-off --profile fast", "Test a failover"),
-    ("outlast report last", "Read the full report"),
-    ("outlast ls drills", "Choose another drill"),
+    ("outlast assess patroni.yml --rto 45s", "Your configuration files"),
+    ("outlast collect db1 db2 db3 --out prod", "Your hosts; then assess prod"),
+    ("outlast assess staging --in-place", "A cluster that you attached"),
+    ("outlast assess --compose compose.yml", "A Compose project"),
+    ("outlast assess db.yaml --kubernetes CONTEXT", "A CloudNativePG manifest"),
+    ("outlast assess -- python app.py", "Your application"),
+    ("outlast drill primary-power-off", "Nothing yet: watch a failover"),
 )
+"""A first command for each thing that a new user may have."""
 
 ALIASES: Final = {"list": "status", "ps": "status", "reinit": "reseed", "edit-config": "set"}
 """The names that patronictl and Docker Compose use for the same commands."""
@@ -84,7 +88,7 @@ class LazyGroup(click.Group):
         name = args[0]
         command = self.get_command(ctx, name)
         if command is None and not name.startswith("-") and not ctx.resilient_parsing:
-            from outlast.config.document import did_you_mean  # here: it takes long, and mistakes are rare
+            from outlast.config.document import did_you_mean  # slow to import, and rarely needed
 
             hint = did_you_mean(name, [*COMMANDS, *ALIASES]) or ""
             more = hint if hint.startswith("did") else "run 'outlast --help' to list the commands"
@@ -98,7 +102,7 @@ class LazyGroup(click.Group):
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the first steps and the commands before the options."""
-        with formatter.section("Get started"):
+        with formatter.section("Get started with what you have"):
             formatter.write_dl(FIRST_STEPS, col_max=max(len(step) for step, _ in FIRST_STEPS))
         self.format_commands(ctx, formatter)
         click.Command.format_options(self, ctx, formatter)
@@ -122,7 +126,7 @@ def _warn_of_hidden_directories(args: list[str]) -> None:
     words = [part for word in args for part in word.split("=", 1)]
     for before, name in itertools.pairwise(words):
         if before in ("--system", "up", "assess", "validate") and os.path.isdir(name):  # noqa: PTH112
-            from outlast.config.loader import PRESETS  # here: it takes long
+            from outlast.config.loader import PRESETS  # slow to import
 
             if name in PRESETS:
                 warn(f"{name} selects Outlast's preset; to test the files in that directory, write ./{name}")
@@ -145,8 +149,8 @@ def _aliases(command: str) -> str:
 def outlast_command() -> None:
     """Test whether a high-availability PostgreSQL cluster survives failures.
 
-    Outlast starts a real cluster in an isolated lab on this machine, injects faults under load, and reports data
-    loss, downtime and split brain.
+    An assessment runs a copy of your cluster in an isolated lab on this machine, and injects faults under load. It
+    reports the data loss and the downtime, explains their causes, and verifies a fix.
     """
 
 

@@ -25,7 +25,8 @@ from outlast.workloads import WORKLOADS
 def test_help_starts_with_the_first_steps_and_names_every_command() -> None:
     text = outlast("--help").out
     start, common, more = (
-        text.index(f"{heading}:") for heading in ("Get started", "Common commands", "More commands")
+        text.index(f"{heading}:")
+        for heading in ("Get started with what you have", "Common commands", "More commands")
     )
     assert start < common < more < text.index("Options:")
     assert all(f"\n  {name} " in text[common:more] for name in COMMON)
