@@ -44,7 +44,10 @@ class EtcdDcs(EtcdCluster):
         await self._start_member(node.name)
 
     async def position(self) -> int:
-        """Return the newest revision. The manager keeps writing, so members can be compared only at a fixed one."""
+        """Return the newest revision.
+
+        The cluster manager keeps writing, so the members' contents can be compared only at a fixed revision.
+        """
         leader = await self.primary()
         if leader is None:
             raise ClusterError("the DCS has no leader")
@@ -67,14 +70,14 @@ class EtcdDcs(EtcdCluster):
 
 
 def _etcd_spec(owner: ClusterSpec, members: Sequence[NodeSpec]) -> ClusterSpec:
-    """Return the specification of an etcd cluster with these members and the owner's settings for etcd."""
+    """Return the spec of a standalone etcd cluster that has these members and the etcd settings of ``owner``."""
     first, *others = members
     spec = ClusterSpec(
         name=owner.name,
         system="etcd",
         nodes=(replace(first, role="primary"), *(replace(member, role="standby") for member in others)),
         profile=owner.profile,
-        fsync=True,  # the owner's setting applies to PostgreSQL only
+        fsync=True,  # the owner's fsync setting applies only to PostgreSQL
         tls=owner.tls,
         subnet=owner.subnet,
         runtime=owner.runtime,

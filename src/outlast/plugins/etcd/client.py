@@ -1,7 +1,7 @@
 """Clients for etcd's v3 JSON gateway: one for registers, and one for a log in which each message is a new key.
 
-Any member accepts any request and forwards it to the leader. Each client therefore starts on its own member,
-and moves to the next one whenever it reconnects.
+Any member accepts any request and forwards it to the leader. The clients are therefore spread over the
+members, and each client moves to the next member whenever it reconnects.
 
 Source: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
 """
@@ -31,7 +31,7 @@ exceeds the quota is applied first (apply/quota.go).
 
 
 class EtcdClient:
-    """A connection to one member at a time."""
+    """The base of the etcd clients. It holds an HTTP connection to one member at a time."""
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
         self._addresses = addresses_of(config.dsn)
@@ -112,7 +112,8 @@ async def read_etcd_log(config: WorkerConfig) -> Contents:
     try:
         values: list[int] = []
         revisions: list[int] = []
-        first, end = f"{config.target}/".encode(), f"{config.target}0".encode()  # "0" follows "/"
+        # "0" follows "/" in ASCII, so the range covers every key with this prefix
+        first, end = f"{config.target}/".encode(), f"{config.target}0".encode()
         revision = 0
         while True:
             wanted = {"key": _code(first), "range_end": _code(end), "limit": PAGE, "revision": revision}

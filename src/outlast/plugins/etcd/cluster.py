@@ -19,14 +19,18 @@ from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 MARGIN_S: Final = 5.0
 RELINK_S: Final = 5.0
-"""A member closes a peer connection that has been silent for this long, and then reconnects.
+"""How long a peer connection can be silent before a member closes it and reconnects, in seconds.
 
-The profile does not change it. Source: ``DefaultConnReadTimeout`` in etcd's
+The timing profile does not change this timeout. Source: ``DefaultConnReadTimeout`` in etcd's
 server/etcdserver/api/rafthttp/peer.go.
 """
 
 KEY_TIMEOUT_S: Final = 8.0
-"""Longer than etcd's own request timeout of 5 s plus election time (``ReqTimeout``, server/etcdserver/config.go)."""
+"""The timeout for reading or writing a key, in seconds.
+
+It is longer than etcd's own request timeout, which is 5 s plus the election time (``ReqTimeout`` in
+server/etcdserver/config.go).
+"""
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
@@ -50,7 +54,7 @@ class EtcdCluster(ConsensusCluster):
         self._names: dict[str, str] = {}
 
     async def ask(self, node: NodeSpec) -> MemberLook:
-        """Return a member's status. If its leader's id is not known yet, first fetch the ids of all members."""
+        """Return a member's status. If it reports a leader id that is not cached, first fetch all members' ids."""
         status = await member.status(self.lab, node, LOOK_TIMEOUT_S)
         if status.leader not in ("0", *self._names):
             for peer in self.spec.nodes:

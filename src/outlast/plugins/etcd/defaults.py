@@ -1,4 +1,4 @@
-"""etcd's defaults. Source: ``etcd --help`` of 3.5."""
+"""etcd's default settings, and the settings that Outlast runs it with. Source: ``etcd --help`` of 3.5."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ETCD: Final = DefaultsTable(
     {
         **{
             name: default for name, (default, _) in OPTIONS.items() if name != "pre-vote"
-        },  # the default of pre-vote differs between 3.4 and 3.5
+        },  # pre-vote is omitted because its default differs between 3.4 and 3.5
         "logger": "zap",
         "unsafe-no-fsync": "false",
         "GOGC": "100",

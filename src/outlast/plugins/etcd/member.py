@@ -59,29 +59,37 @@ DEFAULT_TIMING: Final = EtcdTiming(100, 1000)
 FAST_TIMING: Final = EtcdTiming(50, 500)
 
 SINGLE_TIMING: Final = EtcdTiming(10, 100)
-"""For a single member. It has no peers to wait for, so it can elect itself without the default 1 s delay."""
+"""The timing of a single-member cluster.
+
+The member has no peers to wait for, so it can elect itself without the default delay of 1 s.
+"""
 
 SINGLE_DCS_TIMING: Final = EtcdTiming(100, 500)
-"""For a manager's single-member DCS.
+"""The timing of a single etcd member that serves as a cluster manager's DCS.
 
-Frequent heartbeats would waste CPU time, and the election overlaps with the startup of the database servers.
+It is slower than ``SINGLE_TIMING`` because frequent heartbeats would waste CPU time, and the election
+overlaps with the startup of the database servers anyway.
 """
 
 SMALL_HEAP: Final = {"GOGC": "30"}
-"""For a member that holds only a manager's few keys. Earlier garbage collection saves 3 MiB."""
+"""The environment of a member that stores only a cluster manager's few keys.
+
+It makes Go collect garbage earlier, which saves 3 MiB.
+"""
 
 
 def timing(members: int, profile: str) -> EtcdTiming:
-    """Return the timing for a cluster of that many members."""
+    """Return the default timing for a cluster with the given number of members."""
     if members == 1:
         return SINGLE_TIMING
     return FAST_TIMING if profile == "fast" else DEFAULT_TIMING
 
 
 def timing_of(spec: ClusterSpec, members: int) -> EtcdTiming:
-    """Return the timing for a cluster's etcd: the user's values if there are any, or else the default for its size.
+    """Return the heartbeat interval and election timeout for a cluster's etcd.
 
-    With more than one member, that default depends on the profile.
+    Values that the user has configured take precedence. The default depends on the number of members and, if
+    there are several, on the profile.
     """
     stated = stated_timing_ms(ETCD.of(spec))
     if stated:
@@ -208,7 +216,8 @@ async def start_member(
                 f"--listen-peer-urls={scheme}://{here.address}:{PEER_PORT}",
                 f"--initial-advertise-peer-urls={scheme}://{here.address}:{PEER_PORT}",
                 f"--initial-cluster={peers}",
-                "--initial-cluster-state=new",  # ignored once there is data
+                # etcd ignores this flag if the data directory is already initialized
+                "--initial-cluster-state=new",
                 *tls,
                 *_flags(options),
             ],

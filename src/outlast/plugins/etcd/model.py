@@ -18,7 +18,7 @@ from outlast.checkers.models import ModelDefinition
 from outlast.history.values import freeze
 
 _Key = tuple[str, int, int, int]
-"""A key's value, modification revision, version (1 after creation) and lease id (0 for none)."""
+"""The entry for a key: its value, modification revision, version (1 after creation) and lease id (0 for none)."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,7 +28,11 @@ _IGNORED: Final = frozenset({"compact", "defragment"})
 _KV_ONLY: Final = "the kv model supports only get, put and delete on single keys"
 
 _Call = tuple[Any, str, str | None, Any, Any, int, int, Outcome, str, int]
-"""The client, function, key, request, response, call time and return time in ns, outcome, file and line."""
+"""A parsed operation.
+
+The fields are the client, function, key, request, response, call time (ns), return time (ns), outcome, file
+and line.
+"""
 
 
 def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
@@ -65,8 +69,9 @@ def _ops(read: list[_Call | None]) -> Ops:
         if is_end:
             pairer.complete(processes[number], outcome, gave, f=f, time_ns=at, line=line)
             continue
-        # Newer versions give a client a new id after an error. Older ones reuse the id while its operation is
-        # still open, so the next operation needs a process of its own.
+        # Newer versions of the robustness tests give a client a new id after an error. Older versions reuse
+        # the id while the failed operation is still open, so the next operation is assigned to a new logical
+        # process.
         processes[number] = client if not pairer.is_open(client) else f"{client}, operation {number}"
         pairer.invoke(processes[number], f, key, asked, time_ns=at, line=line)
     return pairer.ops()
@@ -178,7 +183,7 @@ def _condition(condition: dict[str, Any]) -> list[Any]:
 def _operation(operation: dict[str, Any]) -> list[Any]:
     """Return a transaction's operation as ``[name, key, …]``.
 
-    Older versions put its fields next to ``Type``, and newer ones put them in a nested object.
+    Older reports put the operation's fields next to ``Type``, and newer reports put them in a nested object.
     """
     name = operation["Type"].removesuffix("-operation")
     fields = operation.get(name.capitalize()) or operation

@@ -60,7 +60,7 @@ OPTIONS: Final[Mapping[str, tuple[str, tuple[str, str]]]] = {
     "metrics": ("basic", ("basic|extensive", "basic or extensive")),
     "log-level": ("info", ("debug|info|warn|error", "debug, info, warn or error")),
 }
-"""The options that a cluster file may set. Each has its etcd 3.5 default, and a pattern with a description."""
+"""The options that a cluster file may set, as ``name: (default in etcd 3.5, (value pattern, description))``."""
 
 _RESERVED: Final[Mapping[str, str]] = {
     r"name|.*-urls|initial-cluster.*|discovery.*|force-new-cluster|proxy.*": "Outlast sets the names and URLs",
@@ -85,9 +85,9 @@ def etcd_options(section: EtcdSection) -> dict[str, str]:
 
 
 def stated_timing_ms(section: EtcdSection) -> tuple[int, int] | None:
-    """Return the heartbeat interval and the election timeout, or None if the section sets neither.
+    """Return the configured heartbeat interval and election timeout, or None if the section sets neither.
 
-    If it sets only one, the other has etcd's default.
+    If the section sets only one of the two, etcd's default is used for the other.
     """
     options = etcd_options(section)
     if HEARTBEAT not in options and ELECTION not in options:

@@ -1,4 +1,4 @@
-"""The traits of etcd."""
+"""The properties of the etcd system that Outlast can look up without loading the system's code."""
 
 from __future__ import annotations
 
