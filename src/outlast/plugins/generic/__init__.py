@@ -1,4 +1,4 @@
-"""Registers the faults, workloads and runtimes that work with any system, and the track record."""
+"""Registers the faults, workloads, checks, runtimes, scenarios and suites that are not tied to one system."""
 
 from outlast.registry import MachineProgram, Plugin
 

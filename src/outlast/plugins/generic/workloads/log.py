@@ -38,9 +38,10 @@ class LogWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Keep pinned clients on partitions that the clients that follow the leader also write to.
+        """Limit a pinned client to the partitions that the leader-following clients also write to.
 
-        A partition with only a pinned client would look unavailable whenever another node is its leader.
+        A partition that only a pinned client wrote to would look unavailable whenever another node is its
+        leader.
         """
         return {**params, "partitions": min(params["partitions"], clients)}
 
@@ -54,7 +55,7 @@ class LogWorkload(RoutedWorkload):
 
 
 def contents_of(partitions: Mapping[int, tuple[I64, I64]], workload: str = "log") -> Contents:
-    """Build the contents of a log for the final read.
+    """Return the result of a log's final read, in the format that the checkers expect.
 
     Args:
         partitions: Each partition's values in log order, and their offsets.
@@ -62,7 +63,7 @@ def contents_of(partitions: Mapping[int, tuple[I64, I64]], workload: str = "log"
 
     Returns:
         A mapping in which ``log`` holds all values, sorted. ``log@P`` and ``log@P/offsets`` hold the values
-        and the offsets of partition P, in log order.
+            and the offsets of partition P, in log order.
     """
     contents: dict[str, I64] = {}
     for number, (values, offsets) in partitions.items():
