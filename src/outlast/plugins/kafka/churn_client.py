@@ -18,9 +18,9 @@ from outlast.workloads.protocol_client import Reply
 
 _ABORTS_EVERY: Final = 4
 _ABANDONS_EVERY: Final = 25
-"""One in this many transactions is neither committed nor aborted, so that the broker must time it out."""
+"""The client abandons one in this many transactions without ending it, so that the broker must time it out."""
 _LEAVES_EVERY: Final = 2
-"""One in this many members leaves its group cleanly. The others disconnect, so their sessions must time out."""
+"""One in this many group members leaves cleanly. The others just disconnect, so their sessions must time out."""
 
 
 class KafkaChurner(KafkaTransactor):
@@ -35,7 +35,7 @@ class KafkaChurner(KafkaTransactor):
         await find_leader(self._config, 0)
 
     async def call(self, call: Invocation) -> Reply:
-        """Produce, run a transaction and consume under new names, then close all connections."""
+        """Produce a message, optionally run a transaction, and consume, all as a new client. Then disconnect."""
         name = f"{self._topic}-{call.value:x}"
         self._count += 1
         member = KafkaMember(self._config, name)

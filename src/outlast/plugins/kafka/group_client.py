@@ -28,7 +28,7 @@ _NOTHING_KEPT: Final = frozenset({16, 22, 25, 27, 82})
 
 
 def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Return a group member for the workload's first clients, and a producer for the others."""
+    """Return a consumer group member if ``number`` is below the number of members, and otherwise a producer."""
     if number < members_of(config.params, config.clients):
         return KafkaMember(config)
     return KafkaLog(config, number)
@@ -141,7 +141,7 @@ class KafkaMember:
         except (OSError, TimeoutError, ValueError) as trouble:
             return Reply(
                 Outcome.FAIL, error=str(trouble) or "no response", keep=False
-            )  # nothing was committed
+            )  # the operation definitely failed, because no offset commit was sent
         if after == start:
             return Reply(Outcome.OK)
         taken = json.dumps([partition, start, after, values, self._own.generation])

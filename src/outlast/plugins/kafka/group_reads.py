@@ -43,7 +43,7 @@ class _Take:
 
 @dataclass(frozen=True, slots=True)
 class GroupReads:
-    """Checks the takes of one consumer group.
+    """Checks the takes of one consumer group. A take is an operation that reads messages and commits the offset.
 
     The anomalies are:
 
@@ -80,7 +80,7 @@ class GroupReads:
 
 
 def _take(ops: Ops, index: int) -> _Take | None:
-    """Return an operation's take, or None if it read nothing or its result was not recorded."""
+    """Parse the ``take`` operation at ``index``. Return None if it read nothing or its result was not recorded."""
     value = value_of(ops, index)
     if not isinstance(value, list):
         return None

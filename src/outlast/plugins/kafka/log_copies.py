@@ -1,4 +1,7 @@
-"""Encodes the copies of messages in the ``log-transactions`` workload. Its client and its checker share this."""
+"""Encodes the values of the message copies that the ``log-transactions`` workload writes.
+
+Both the workload's client and its checker use this module.
+"""
 
 from __future__ import annotations
 

@@ -28,7 +28,10 @@ _SENDS_MAX: Final = 3
 
 
 def partitions_of(params: Mapping[str, int]) -> int:
-    """Return the number of partitions that receive messages. It is also the index of the partition for copies."""
+    """Return the number of partitions that receive original messages.
+
+    This number is also the index of the extra partition that receives the copies.
+    """
     return max(1, params.get("partitions", 1))
 
 

@@ -47,7 +47,8 @@ class KafkaSecurity:
         """Authenticate a new connection if a SASL mechanism is set. Raises OSError on failure."""
         if not self.mechanism:
             return
-        from scramp import ScramClient, ScramException  # lazy: only workers that use SASL need it
+        # imported here because only workers that use SASL need it
+        from scramp import ScramClient, ScramException
 
         try:
             answer = wire.Reader(await ask(SASL_HANDSHAKE, wire.text(self.mechanism)))
@@ -75,9 +76,9 @@ async def _exchange(ask: Ask, message: str) -> str:
 
 @cache
 def kafka_security(file: str) -> KafkaSecurity:
-    """Return the settings in a properties file, or plaintext if ``file`` is "". Raises ConfigError if it is invalid.
+    """Return the security settings from a properties file, or plaintext settings if ``file`` is "".
 
-    Each process reads the file only once.
+    Each process reads the file only once. Raises ConfigError if the file is invalid.
     """
     if not file:
         return KafkaSecurity()

@@ -199,7 +199,10 @@ def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages])
 
 
 def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
-    """Yield the anomalies in which a poll differs from its partition or rewinds. Each partition has one consumer."""
+    """Yield anomalies for polls that differ from the final read, or that go back to an earlier offset.
+
+    This assumes that each partition has one consumer.
+    """
     present = [{number for _, number in log} for log in logs]
     reached: dict[int, tuple[int, int]] = {}
     for transaction in senders.values():  # in invocation order
@@ -281,5 +284,6 @@ def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: 
         if transaction.poll
         for _, number in transaction.poll.messages
     }
-    for number, partition in sorted(counts.keys() - originals - polled):  # _polls has checked the polled ones
+    # polled messages are excluded because ``_polls`` has checked them
+    for number, partition in sorted(counts.keys() - originals - polled):
         yield "phantom", f"message {number} was processed, but does not exist in partition {partition}", ()

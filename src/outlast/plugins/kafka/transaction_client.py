@@ -1,8 +1,8 @@
 """A transactional Kafka producer with a read_committed consumer, and the final read for its workload.
 
-Like Kafka's own clients, it retries a request on the current leader or coordinator, so a transaction can
-survive a change of leader. After a transaction that it cannot complete, it starts a new session, which aborts
-the open transaction. Therefore a transaction whose commit was never sent has definitely failed.
+Like Kafka's own clients, this client retries a request on the current leader or coordinator, so a transaction
+can survive a change of leader. If the client cannot complete a transaction, it starts a new session, which
+aborts the open transaction. Therefore a transaction whose commit was never sent has definitely failed.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class KafkaTransactor:
         self._trouble = ""
 
     async def connect(self) -> None:
-        """Start a session, which fences the previous one and aborts its open transaction."""
+        """Start a producer session, which fences the previous session and aborts any transaction that it left open."""
         await find_leader(self._config, self._copies, self._copies + 1)  # creates the topic if necessary
         await self._start_session()
 
@@ -172,7 +172,7 @@ class KafkaTransactor:
         return broker
 
     async def _leader(self, partition: int) -> Broker:
-        """Return a connection to a partition's leader. An open one is reused, because authentication is slow."""
+        """Return a connection to a partition's leader. Open connections are reused, since authentication is slow."""
         known = {broker.address: broker for broker in self._brokers.values()}
         address = None
         if known:

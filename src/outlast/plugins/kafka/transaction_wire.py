@@ -67,7 +67,10 @@ def end_body(session: ProducerSession, *, commit: bool) -> bytes:
 
 
 def read_error(data: bytes) -> tuple[int, None]:
-    """Decode the response to any of the four requests above as (error, None). The error code is the last field."""
+    """Decode an AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit or EndTxn response as (error, None).
+
+    In each of these responses, the error code is the last field.
+    """
     return Reader(data[-2:]).i16(), None
 
 

@@ -323,8 +323,8 @@ def records(batches: bytes, aborted: Sequence[tuple[int, int]] = ()) -> Iterator
     """Yield the offset and value of each record. A truncated batch at the end is ignored.
 
     Args:
-        aborted: The aborted transactions, as in ``FetchedBatches``. The records of each are skipped, up to
-            its producer's next control marker.
+        aborted: The aborted transactions, as in ``FetchedBatches``. The records of an aborted transaction are
+            skipped, up to its producer's next control marker.
 
     Raises:
         ValueError: A batch is compressed, or its magic byte is not 2.
