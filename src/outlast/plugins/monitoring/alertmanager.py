@@ -21,7 +21,7 @@ LOG: Final = "log/alertmanager.log"
 
 
 def configuration(receiver: str | None) -> str:
-    """Return alertmanager.yml.
+    """Return the text of alertmanager.yml.
 
     Args:
         receiver: The webhook URL that receives every alert, or None.

@@ -36,7 +36,10 @@ GRAFANA_PORT: Final = 3000
 GRAFANA_PASSWORD: Final = "GRAFANA_PASSWORD"
 _GRAFANA: Final = "/etc/grafana"
 _FOREIGN_JOBS: Final = ("postgres",)
-"""Jobs that only labs scrape. ``postgres`` is a second exporter, whose metrics no dashboard shows."""
+"""The scrape jobs that exist only in labs and are left out of the export.
+
+The ``postgres`` job scrapes postgres_exporter, whose metrics no dashboard shows.
+"""
 
 _MODULES: Final = """
 import sys, outlast.plugins.monitoring.exporter.main
@@ -113,7 +116,7 @@ def _exporter_files(told: config.ExporterConfig, passwords: Mapping[str, str]) -
 def _modules(root: Path, system: str) -> list[Path]:
     """Return the Outlast source files that the exporter imports.
 
-    They are listed by a new interpreter, because this one has imported many more.
+    A fresh interpreter lists them, because the current process has imported many other modules.
     """
     if (owner := EXPORTER_PROBES.plugin_of(system)) is not None and owner not in built_in_plugins():
         raise UnavailableError(
@@ -129,7 +132,7 @@ def _modules(root: Path, system: str) -> list[Path]:
     own = [place for place in places if place.is_relative_to(root / "outlast")]
     return own + [
         stub for place in own if (stub := place.with_suffix(".pyi")).exists()
-    ]  # the SDK reads its stub
+    ]  # include .pyi stubs, because the SDK package reads its stub at run time
 
 
 def _grafana(service: ServiceSpec) -> Container:

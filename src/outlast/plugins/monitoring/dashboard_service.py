@@ -28,13 +28,13 @@ from outlast.systems.wait import wait_for
 from outlast.timeout_scaling import scaled
 
 START_TIMEOUT_S: Final = 90.0
-"""On its first start, Grafana runs several hundred database migrations."""
+"""The time that Grafana has to start, in seconds. Its first start runs several hundred database migrations."""
 
 STOP_TIMEOUT_S: Final = 10.0
 POLL_S: Final = 0.2
 
 Probe = Callable[[], Awaitable[str]]
-"""Returns why the port does not answer yet, or ""."""
+"""A function that probes the dashboard server. It returns why the port is not responding yet, or "" if it is."""
 
 
 def prometheus_absence(spec: ClusterSpec) -> str | None:
@@ -107,7 +107,8 @@ async def _start_grafana(cluster: Cluster, host: Host, probe: Probe) -> bool:
         return False
     url = f"http://{_prometheus_address(spec)}"
     process = await grafana.start(host, install, cluster.lab.folder, url, _dashboards_for(spec)[0].file)
-    exit_watch.unwatch(host, grafana.PROGRAM)  # the caller decides whether an exit ends the lab
+    # a Grafana exit must not abort the lab, because the caller may fall back to the built-in page
+    exit_watch.unwatch(host, grafana.PROGRAM)
     status: int | None = None
 
     async def starting() -> str:
@@ -121,7 +122,7 @@ async def _start_grafana(cluster: Cluster, host: Host, probe: Probe) -> bool:
     try:
         await wait_for(starting, START_TIMEOUT_S, "Grafana to start")
     except ClusterError:
-        await host.signal(signal.SIGKILL, pids=[process.pid])  # it may hold the port
+        await host.signal(signal.SIGKILL, pids=[process.pid])  # kill Grafana so that it releases the port
         await process.wait(scaled(STOP_TIMEOUT_S))
         raise
     if status is not None:

@@ -14,7 +14,10 @@ from outlast.systems.base import Cluster, ClusterView
 
 LOOK_TIMEOUT_S: Final = 3.0
 _SAMPLES: Final = 'count by (job) ({job!="", __name__!~"up|scrape_.*"})'
-"""Counts each job's series, except those that Prometheus generates even for a failed scrape."""
+"""A PromQL query for the number of series in each job.
+
+It excludes the series that Prometheus generates even for a failed scrape.
+"""
 
 
 async def dashboards(cluster: Cluster, _view: ClusterView) -> list[Problem]:

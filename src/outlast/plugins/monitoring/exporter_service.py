@@ -42,7 +42,8 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
         lines += [f"*:*:*:{user}:{cluster.credentials.password(user)}" for user in told.probe_users]
         await host.put(credentials.PASSFILE, "".join(f"{line}\n" for line in lines).encode())
         await host.put(postgres_exporter.PASSWORD_FILE, password.encode())
-        await host.put(POINTER, b"")  # runs write their location to this file if it exists
+        # create the pointer file: a run records its directory there only if the file exists
+        await host.put(POINTER, b"")
     if PROCESS not in running:
         path = await host.put(config.FILE, told.to_json())
         argv = ["outlast.plugins.monitoring.exporter.main:main", str(path)]

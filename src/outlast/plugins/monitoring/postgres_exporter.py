@@ -34,7 +34,10 @@ PROBE_TIMEOUT_S: Final = 2.0
 
 
 def queries() -> str:
-    """Return the custom queries file. Under the holdfast command, each query also appears under its old name."""
+    """Return the text of the custom queries file.
+
+    If Outlast is run by its former name, holdfast, each query is duplicated with the prefix ``holdfast_pg_``.
+    """
     text = (files("outlast.plugins.monitoring") / "rules" / QUERIES_FILE).read_text()
     return text + text.replace("outlast_pg_", "holdfast_pg_") if is_former_command() else text
 
@@ -80,7 +83,7 @@ async def wait_until_listening(lab: Lab, host: Host, config: ExporterConfig) -> 
 
 
 async def _probe(lab: Lab, at: tuple[str, int]) -> str:
-    """Return "" when an exporter serves its start page, which needs no database; otherwise what went wrong."""
+    """Return "" if an exporter serves its start page, or else the error. That page needs no database."""
     try:
         answer = await http.request(lab, at, "GET", "/", timeout_s=PROBE_TIMEOUT_S)
     except OSError as error:
@@ -90,7 +93,10 @@ async def _probe(lab: Lab, at: tuple[str, int]) -> str:
 
 @cache
 def _without_collectors(image: str | None) -> tuple[str, ...]:
-    """Return the flags that turn off every built-in collector. Their names change between releases."""
+    """Return the flags that disable every built-in collector.
+
+    The collector names are read from ``--help``, because they change between releases.
+    """
     usage = self_description(program(PROGRAM, image), "--help", image)
     names = re.findall(r"^\s*--(?:\[no-\])?collector\.(\w+)\s", usage, re.MULTILINE)
     return tuple(f"--no-collector.{name}" for name in names)

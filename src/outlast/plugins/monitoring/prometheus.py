@@ -21,14 +21,17 @@ PROCESS: Final = "prometheus"
 LOG: Final = "log/prometheus.log"
 RULES_FILE: Final = "alerts.yml"
 OWN_RULES_FILE: Final = "own-alerts.yml"
-"""The user's own rules. The file exists only during a drill."""
+"""The file with the user's alerting rules. It exists only during an alerts drill."""
 
 SCRAPE_S: Final = 1
 SLOW_SCRAPE_S: Final = 15
 RETENTION_TIME: Final = "24h"
 RETENTION_SIZE: Final = "256MB"
 GO_ENV: Final = {"GOMAXPROCS": "2", "GOGC": "25", "GOMEMLIMIT": "28MiB"}
-"""Makes Go programs collect garbage sooner and use less memory. The limit is soft: exceeding it is not fatal."""
+"""Environment variables that reduce the memory use of Go programs by making them collect garbage sooner.
+
+``GOMEMLIMIT`` is a soft limit, so a program that exceeds it keeps running.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +106,7 @@ def configuration(jobs: Sequence[ScrapeJob], alertmanager: str | None) -> str:
             "scrape_timeout": f"{SCRAPE_S}s",
             "evaluation_interval": "1s",
         },
-        # a glob, so that the file may be absent
+        # The user's rule file is given as a glob, so that Prometheus also starts if the file does not exist.
         "rule_files": [RULES_FILE, OWN_RULES_FILE.replace("alerts", "*")],
         "scrape_configs": [job.document() for job in jobs],
     }

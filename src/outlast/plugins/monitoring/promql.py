@@ -28,7 +28,7 @@ _AGGREGATIONS: Final = (
     *("count", "count_values", "bottomk", "topk", "quantile"),
 )
 _ABSENCE: Final = ("absent", "absent_over_time")
-"""Functions that return a result precisely when their argument has no series."""
+"""The PromQL functions that return a result only if their argument has no series."""
 
 _NAME: Final = re.compile(r"""__name__\s*=\s*["'`]([^"'`]+)["'`]""")
 
@@ -63,13 +63,16 @@ def selectors(expr: str) -> tuple[Selector, ...]:
 
 
 def lacking(expr: str, is_there: Callable[[Selector], bool]) -> tuple[Selector, ...]:
-    """Return the missing selectors that make an expression always empty, or () if it can return a result.
+    """Return the selectors whose missing series make an expression always empty, or () if it can have a result.
 
-    ``a or b`` needs only one of its operands, ``a unless b`` needs only ``a``, and ``absent(a)`` needs none.
-    Raises PromqlError.
+    ``a or b`` needs only one of its operands, ``a unless b`` needs only ``a``, and ``absent(a)`` needs no
+    series.
 
     Args:
         is_there: Returns whether any series matches a selector.
+
+    Raises:
+        PromqlError: The expression cannot be parsed.
     """
     reader = _ExpressionReader(_tokens(expr), is_there)
     missing = reader.alternatives()
@@ -92,7 +95,7 @@ def _tokens(expr: str) -> list[tuple[str, str]]:
 
 
 class _ExpressionReader:
-    """Walks the tokens of an expression once; O(n)."""
+    """Parses an expression's tokens in one pass, and collects the selectors that match no series. O(n)."""
 
     def __init__(self, tokens: list[tuple[str, str]], is_there: Callable[[Selector], bool]) -> None:
         self._tokens = tokens
@@ -107,7 +110,8 @@ class _ExpressionReader:
     def alternatives(self) -> list[Selector]:
         """Parse ``or`` branches up to a comma, a closing parenthesis or the end.
 
-        Returns the missing selectors of all branches, or an empty list if some branch has none missing.
+        If any branch has all the series that it needs, return an empty list. Otherwise return the missing
+        selectors of all branches.
         """
         branches: list[list[Selector]] = [[]]
         excluded = False

@@ -17,7 +17,7 @@ from outlast.plugins.monitoring.promql import PromqlError, selectors
 from outlast.systems.programs import missing, program
 
 FOR_MAX_S: Final = 5.0
-"""The drill caps each rule's ``for`` at this, so that it does not wait minutes for each cause."""
+"""The cap on each rule's ``for`` duration during the drill, in seconds, so that alerts do not take minutes to fire."""
 
 CHECK_TIMEOUT_S: Final = 20.0
 _UNITS_S: Final = {
@@ -67,8 +67,8 @@ class RuleFile:
     """A user's rule file.
 
     Attributes:
-        rules: Its rules, in order.
-        drilled: The rewritten file that Prometheus loads during the drill.
+        rules: The file's rules, in order.
+        drilled: The text of the rewritten file that Prometheus loads during the drill.
     """
 
     path: str

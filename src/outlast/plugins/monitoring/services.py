@@ -92,7 +92,7 @@ class ExporterService(_HttpService):
     page = "/metrics"
 
     def alert_reader(self, cluster: Cluster, service: ServiceSpec) -> Callable[[], list[Mapping[str, JSON]]]:
-        """Return the reader of the alerts that Alertmanager has sent to the exporter."""
+        """Return a function that lists the alerts that Alertmanager has sent to the exporter."""
         log = AlertLog(cluster.lab.hosts[service.name].folder / ALERTS_FILE)
         return lambda: [
             {
@@ -176,7 +176,7 @@ class GrafanaService(_HttpService):
     builds = (grafana.PROGRAM,)
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return an error if the user specified a Grafana that would not run or would have no data."""
+        """Return why the Grafana that ``bin`` selects would not run or would have no data, or None."""
         if self.kind not in spec.bin:
             return None
         try:
@@ -198,10 +198,10 @@ class GrafanaService(_HttpService):
 
 
 def watcher(spec: ClusterSpec, kind: str) -> ServiceSpec | None:
-    """Return the first service of a kind, None when there is none."""
+    """Return the first service of the given kind, or None if the spec has no such service."""
     return next((service for service in spec.services if service.kind == kind), None)
 
 
 def with_monitoring(spec: ClusterSpec, *more: ServiceKind) -> ClusterSpec:
-    """Return the spec with an exporter, Prometheus, Alertmanager and ``more`` added where they are missing."""
+    """Return the spec with an exporter, Prometheus, Alertmanager and the services in ``more``, if it lacks them."""
     return with_kinds(spec, (*NEEDED, *more))

@@ -27,12 +27,12 @@ class SystemMonitoring:
 
 @runtime_checkable
 class Monitored(Protocol):
-    """A system with more to monitor than its PostgreSQL servers and the running drill."""
+    """The interface of a system that adds its own targets to the monitoring, beyond the PostgreSQL servers."""
 
     monitoring: SystemMonitoring
 
 
 def monitoring_of(spec: ClusterSpec) -> SystemMonitoring:
-    """Return how a cluster's system is monitored. The default adds nothing."""
+    """Return the additional monitoring of a cluster's system, which is empty if the system defines none."""
     kind = system(spec.system)
     return kind.monitoring if isinstance(kind, Monitored) else SystemMonitoring()

@@ -28,7 +28,7 @@ POSTGRES: Final = "postgres"
 ELECTIONS: Final = 3
 LEADER_TIMEOUT_S: Final = 30.0
 MENDS: Final = ("patroni",)
-"""The systems that demote a standby again after it was promoted without their knowledge."""
+"""The systems that automatically demote a standby that was promoted behind the cluster manager's back."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,13 +46,13 @@ class AlertStage:
         ).at_ns
 
     async def heal(self) -> None:
-        """Heal all faults. Raises ClusterError for those that cannot be healed."""
+        """Heal all faults. Raises ClusterError if any fault cannot be healed."""
         _healed, failed = await journal.heal_all(self.cluster)
         if failed:
             raise ClusterError(f"cannot heal the faults: {'; '.join(failed)}")
 
     async def one(self, target: str) -> tuple[str, ...]:
-        """Return the nodes that a symbolic target currently resolves to."""
+        """Return the nodes that a symbolic target, such as ``primary``, currently resolves to."""
         return await resolve(target, self.cluster, self.rng)
 
     async def standbys(self) -> tuple[str, ...]:
@@ -61,28 +61,32 @@ class AlertStage:
         return tuple(node.name for node in self.cluster.spec.nodes if node.name not in primary)
 
     def manager(self, node: str) -> str | None:
-        """Return the name of a node's manager process, None when it has none."""
+        """Return the name of a node's first process other than PostgreSQL, normally its cluster manager, or None."""
         names = self.cluster.process_names(node) if isinstance(self.cluster, Killable) else ()
         return next((name for name in names if name != POSTGRES), None)
 
     def members(self) -> tuple[NodeSpec, ...]:
-        """Return the members of the consensus store. Without PostgreSQL, these are the cluster's nodes."""
+        """Return the members of the consensus store. In a cluster without PostgreSQL, these are its nodes."""
         spec = self.cluster.spec
         return spec.dcs or (() if isinstance(self.cluster, HasServers) else spec.nodes)
 
 
 Cause = Callable[[AlertStage], Awaitable[int]]
-"""Injects a cause, and returns the monotonic time in ns from which its alerts are due."""
+"""A function that injects an alert's cause. It returns the monotonic time (ns) from which delays are measured."""
 
 
 @dataclass(frozen=True, slots=True)
 class AlertCase:
-    """One cause, with the alerts that it must trigger (``expected``) and may trigger (``allowed``).
+    """One test case of the alerts drill: a failure, and the alerts that it triggers.
 
     Attributes:
-        needs: Returns why the case does not apply to a cluster, or "".
-        spoils: Returns whether the system cannot recover from the cause by itself. Such a case runs last, and
-            only in a temporary lab.
+        cause: A description of the failure.
+        make: The function that injects the failure.
+        expected: The alerts that must fire.
+        allowed: Other alerts that may fire.
+        needs: Returns why the case does not apply to a cluster, or "" if it applies.
+        spoils: Returns True if the system cannot recover from the failure by itself. Such a case runs last,
+            and only in a temporary lab.
     """
 
     cause: str
@@ -145,7 +149,8 @@ async def _promoted_by_hand(stage: AlertStage) -> int:
 async def _primary_dies_for_good(stage: AlertStage) -> int:
     """Power off the primary and prevent a failover, however fast the system is.
 
-    The standbys' managers, or the balancer that would promote one, are paused first.
+    To prevent the failover, first pause the standbys' cluster managers, or Pgpool-II if it does the
+    promoting.
     """
     primary = await stage.one("primary")
     for service in stage.cluster.spec.services:
@@ -177,7 +182,7 @@ async def _leaders_fall(stage: AlertStage) -> int:
             await _leader(cluster, leader)
         await stage.heal()
         await _leader(cluster, "")
-        await asyncio.sleep(1.5)  # the exporter must see each term, and it samples once a second
+        await asyncio.sleep(1.5)  # wait so that the exporter, which samples once a second, sees each term
     return at_ns
 
 

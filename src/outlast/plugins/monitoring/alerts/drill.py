@@ -47,10 +47,10 @@ QUIET: Final = "quiet"
 
 @dataclass(frozen=True, slots=True)
 class Episode:
-    """One period of the drill: the quiet period, or one cause and the recovery from it.
+    """One period of the drill: the fault-free ("quiet") period, or one injected cause and the recovery from it.
 
     Attributes:
-        due_ns: When the cause was in place, or 0 for the quiet period.
+        due_ns: When the injection of the cause finished, or 0 for the quiet period.
         end_ns: When the period ended, which is normally after the cluster recovered and the alerts resolved.
     """
 
@@ -103,9 +103,10 @@ class AlertReport:
 
     @property
     def verdict(self) -> Verdict:
-        """Pass if every tested alert behaved correctly, and invalid if none could be tested.
+        """The drill's verdict: pass if every tested alert behaved correctly, and invalid if none was tested.
 
-        If the user gave a rule file, only those rules count. The built-in alerts are then just reported.
+        If the user gave a rule file, only the rules in that file decide the verdict. The built-in alerts are
+        still reported.
         """
         if self.rules_file is not None:
             return worst(Verdict.PASS if row.is_good else Verdict.FAIL for row in self.own)
@@ -200,9 +201,15 @@ async def run_alert_drill(
 ) -> AlertReport:
     """Inject each alert's cause into a running, monitored cluster, and write alerts.json to the run directory.
 
-    A ``throwaway`` lab is removed afterwards, so it may be left with two primaries. ``quiet_s`` is the time
-    without faults. The user's ``rules`` run alongside the built-in ones, and alone decide the verdict. Raises
-    UnavailableError if the lab has no monitoring, and ClusterError if the cluster does not recover.
+    Args:
+        throwaway: Whether the lab is removed afterwards. If so, the drill may leave it with two primaries.
+        quiet_s: The length of the initial period without faults.
+        rules: The user's alerting rules. They run alongside the built-in rules, and they alone decide the
+            verdict.
+
+    Raises:
+        UnavailableError: The lab has no monitoring.
+        ClusterError: The cluster does not recover.
     """
     check_watched(cluster)
     service = watcher(cluster.spec, "exporter")
@@ -313,7 +320,7 @@ async def _start_all(cluster: Cluster) -> None:
 
 
 async def _calm(cluster: Cluster, log: AlertLog, say: Callable[[str], None]) -> None:
-    """Wait until no alert fires. Raises ClusterError naming those that do."""
+    """Wait until no built-in alert is firing. On timeout, raise ClusterError with the names of the firing alerts."""
 
     async def missing() -> str:
         return ", ".join(log.firing())

@@ -1,8 +1,8 @@
-"""Tests the user's own alerting rules in the alerts drill: which causes trigger each, and which can never fire.
+"""Tests the user's own alerting rules in the alerts drill.
 
-Prometheus evaluates them alongside the built-in rules during the drill. A rule can never fire if it needs a
-series that Prometheus does not have, such as a metric that an exporter has renamed or a label that nothing
-sets.
+The test shows which injected failures trigger each rule, and which rules can never fire. Prometheus evaluates
+the user's rules alongside the built-in rules during the drill. A rule can never fire if it needs a series
+that Prometheus does not have, such as a metric that an exporter has renamed or a label that nothing sets.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ from outlast.systems.wait import wait_for
 ASK_TIMEOUT_S: Final = 10.0
 LOAD_TIMEOUT_S: Final = 20.0
 HEARING_S: Final = 30.0
-"""How long a cause is kept in place while a rule that could fire has not: two scrapes of the slowest job."""
+"""How long a fault stays in place while the drill waits for the user's alerts to fire, in seconds.
+
+This allows two scrapes of the slowest job.
+"""
 
 POLL_S: Final = 0.1
 LABELS_SHOWN: Final = 4
@@ -42,7 +45,7 @@ _MADE_BY_PROMETHEUS: Final = ("ALERTS", "ALERTS_FOR_STATE")
 
 
 class CauseWindow(Protocol):
-    """A period of the drill in which one cause was active. For the quiet period, ``due_ns`` is 0."""
+    """A period of the drill in which one cause was active. For the fault-free period, ``due_ns`` is 0."""
 
     @property
     def cause(self) -> str:
@@ -56,7 +59,7 @@ class CauseWindow(Protocol):
 
     @property
     def due_ns(self) -> int:
-        """When the cause was in place."""
+        """When the injection of the cause finished."""
         ...
 
     @property
@@ -67,7 +70,12 @@ class CauseWindow(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class LackingSeries:
-    """A series that a rule requires and Prometheus does not have. ``words`` explains what exists instead."""
+    """A series that a rule requires and Prometheus does not have.
+
+    Attributes:
+        series: The rule's selector for the series.
+        words: An explanation for the user, which names the closest metric or the label values that do exist.
+    """
 
     series: str
     words: str
@@ -75,12 +83,13 @@ class LackingSeries:
 
 @dataclass(frozen=True, slots=True)
 class OwnRuleRow:
-    """The result for one rule.
+    """The result for one of the user's rules.
 
     Attributes:
-        fired: The causes on which it fired, each with the delay in seconds.
-        false_alarms: How often it fired during the quiet period.
-        is_constant: Whether its expression has no selectors.
+        lacks: The series that the rule requires and Prometheus does not have.
+        fired: The causes that triggered the rule, each with the delay in seconds.
+        false_alarms: How often the rule fired during the fault-free period.
+        is_constant: Whether the rule's expression has no selectors, and so depends on no metric.
     """
 
     rule: OwnRule
@@ -130,7 +139,7 @@ class OwnRules:
 
     def __init__(self, cluster: Cluster, file: RuleFile) -> None:
         service = watcher(cluster.spec, "prometheus")
-        assert service is not None  # check_watched has verified this
+        assert service is not None  # ``check_watched`` has verified that the lab has Prometheus
         self._cluster = cluster
         self._service = service
         self._file = file
@@ -144,13 +153,13 @@ class OwnRules:
         await self._reload(loaded=True)
 
     async def unload(self) -> None:
-        """Remove the rules from Prometheus. Raises ClusterError."""
+        """Remove the rules from Prometheus. Raises ClusterError if Prometheus does not unload them."""
         folder = self._cluster.lab.hosts[self._service.name].folder
         (folder / prometheus.OWN_RULES_FILE).unlink(missing_ok=True)
         await self._reload(loaded=False)
 
     async def hear(self, log: AlertLog, start_ns: int) -> None:
-        """Wait up to HEARING_S until every alert that can fire has fired since ``start_ns``."""
+        """Wait up to ``HEARING_S`` until each of the user's alerts that can fire has fired since ``start_ns``."""
         possible = [
             rule.name
             for rule, lacks in (await self.lacks()).items()

@@ -11,7 +11,10 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
 
 class SqlProbe:
-    """Reuses one connection until a query fails. The keyword arguments are passed to ``psycopg.connect``."""
+    """Runs the exporter's queries on one target, and reuses the connection until a query fails.
+
+    The keyword arguments are passed to ``psycopg.connect``.
+    """
 
     def __init__(self, target: ExporterTarget | None, **login: Any) -> None:
         self._target = target

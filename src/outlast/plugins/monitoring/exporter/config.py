@@ -64,7 +64,7 @@ class ExporterConfig:
 
     @property
     def probe_users(self) -> list[str]:
-        """The roles besides its own whose passwords the exporter needs."""
+        """The database roles, other than the exporter's own role, whose passwords the exporter needs."""
         logins = ((self.balancer, self.balancer_user), (self.monitor, self.monitor_user))
         return [user for target, user in logins if target is not None]
 

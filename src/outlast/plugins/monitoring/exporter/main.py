@@ -31,8 +31,8 @@ METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 def main() -> int:
     """Run the exporter until it is killed. ``argv[1]`` is the configuration file."""
     path = Path(sys.argv[1])
-    # The parent and the child of a fork may both be PID 1 of their namespace, so asyncio cannot detect the
-    # fork and would keep the parent's running loop.
+    # Clear the event loop that was inherited through fork. asyncio detects a fork by a change of PID, but the
+    # parent and the child may both be PID 1 in their own namespaces.
     asyncio._set_running_loop(None)
     asyncio.run(serve(ExporterConfig.load(path), path.parent))
     return 0

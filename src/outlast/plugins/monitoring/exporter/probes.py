@@ -20,10 +20,10 @@ StoreProbe = Callable[[Sequence[ExporterTarget]], Awaitable[StoreSample]]
 
 
 class ManagerProbe(Protocol):
-    """Probes a system's manager once per interval. An unresponsive manager yields a sample, not an error."""
+    """Probes a system's cluster manager. If the manager does not respond, the probe still returns a sample."""
 
     async def sample(self) -> Mapping[str, ManagerSample]:
-        """Return what the manager reports about each node, within LOOK_TIMEOUT_S."""
+        """Return the cluster manager's view of each node, by node name. The call must end within ``LOOK_TIMEOUT_S``."""
         ...
 
 
@@ -39,7 +39,7 @@ class ManagerMetric:
 
 @dataclass(frozen=True, slots=True)
 class SystemProbes:
-    """The probes that a system provides in addition to those of its PostgreSQL servers."""
+    """The probes that the exporter runs for a system, in addition to the standard PostgreSQL probes."""
 
     manager: Callable[[ExporterConfig], ManagerProbe] | None = None
     store: StoreProbe | None = None
@@ -50,5 +50,5 @@ EXPORTER_PROBES: Final[Registry[SystemProbes]] = Registry("exporter_probes", Sys
 
 
 def probes_of(system: str) -> SystemProbes:
-    """Return a system's probes, which are empty if its plugin lists none."""
+    """Return a system's probes, or an empty ``SystemProbes`` if its plugin registers none."""
     return EXPORTER_PROBES.get(system, SystemProbes())

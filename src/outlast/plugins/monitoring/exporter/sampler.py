@@ -26,10 +26,10 @@ WHY_CHARS_MAX: Final = 160
 
 
 class Sampler:
-    """Keeps a ``LabSamples`` up to date.
+    """Runs the probes and keeps their latest results in ``state``.
 
     Args:
-        folder: The directory of the exporter's host, where the latest run is announced.
+        folder: The directory of the exporter's host. A file in it points to the lab's latest run.
     """
 
     def __init__(self, config: ExporterConfig, folder: Path) -> None:

@@ -46,14 +46,14 @@ class NodeSamples:
 
 @dataclass(frozen=True, slots=True)
 class ManagerSample:
-    """What a manager reports about one node.
+    """What a cluster manager reports about one node.
 
     Attributes:
         is_up: Whether the manager on the node is healthy.
         state: The manager's name for the node's state.
         can_promote: Whether the manager would promote this standby, or None if it does not report that.
-        health: −1 for unknown, 0 for bad, 1 for good.
-        state_code: The number of the pg_auto_failover state, or None on other systems.
+        health: The result of the manager's health check: −1 for unknown, 0 for bad, 1 for good.
+        state_code: The numeric code of the pg_auto_failover state, or None on other systems.
         selects: The number of queries that a balancer has sent to the node, or None without a balancer.
     """
 
@@ -78,7 +78,7 @@ class MemberSample:
 
 @dataclass(frozen=True, slots=True)
 class StoreSample:
-    """One sample of the entire consensus store. ``has_quorum`` means that a read that needs a majority succeeded."""
+    """One sample of the entire consensus store. ``has_quorum`` is True if a quorum read succeeded."""
 
     members: Mapping[str, MemberSample] = field(default_factory=dict)
     has_quorum: bool = False
@@ -89,8 +89,8 @@ class LagSample:
     """A standby's lag behind the primary.
 
     Attributes:
-        bytes: The amount of WAL that it has not replayed.
-        seconds: The age of the oldest such WAL.
+        bytes: The amount of WAL that the standby has not replayed.
+        seconds: The age of the oldest WAL that the standby has not replayed.
     """
 
     bytes: int
@@ -119,7 +119,7 @@ class LabSamples:
         self.nodes = {target.name: NodeSamples(target) for target in self.config.nodes}
 
     def writable_nodes(self) -> list[NodeSamples]:
-        """Return the nodes that take writes, the one on the newest timeline first."""
+        """Return the nodes that accept writes, sorted by timeline and then WAL position, highest first."""
         writable = [
             node for node in self.nodes.values() if node.is_up and node.sample and not node.sample.in_recovery
         ]
@@ -141,14 +141,18 @@ class LabSamples:
         if self.writable != self.followed or sample.timeline != self._timeline:
             self.changes += self.writable != self.followed and self.followed is not None
             self.followed, self.followed_since_ns, self._timeline = self.writable, at_ns, sample.timeline
-            # The old primary's WAL beyond this point will never be replayed.
+            # Drop the old primary's WAL positions that are ahead of the new primary, because that WAL will
+            # never be replayed.
             while self._positions and self._positions[-1][1] > sample.lsn:
                 self._positions.pop()
         if not self._positions or sample.lsn > self._positions[-1][1]:
             self._positions.append((at_ns, sample.lsn))
 
     def primary_total(self, counter: str) -> float | None:
-        """Return a counter that continues from one primary to the next. A jump would show as a spike in its rate."""
+        """Return the primary's value of a counter, adjusted to be continuous across failovers and restarts.
+
+        Without the adjustment, the jump in the value would appear as a spike in the counter's rate.
+        """
         value: float | None = getattr(self._last_sample, counter, None)
         return None if value is None else value + self._offsets.get(counter, 0)
 
@@ -186,7 +190,8 @@ class LabSamples:
     def ready_for_failover(self) -> list[str]:
         """Return the standbys that could be promoted now.
 
-        They must be up, accepted by their manager, and streaming unless there is no primary.
+        Such a standby is a failover candidate, is up, and is not ruled out by its cluster manager. If there
+        is a primary, the standby must also be streaming.
         """
         ready = []
         for name, state in self.nodes.items():

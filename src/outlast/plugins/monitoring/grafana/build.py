@@ -33,11 +33,11 @@ _NEWER_STAT_OPTIONS: Final = {
     "showPercentChange": False,
     "wideLayout": True,
 }
-"""Grafana's defaults for the required options that the SDK does not have."""
+"""Grafana's defaults for the stat panel options that its schema requires but the SDK does not generate."""
 
 
 def grafana_json(dashboard: Dashboard) -> str:
-    """Return a dashboard as Grafana imports it, with a newline at its end."""
+    """Return a dashboard's JSON in Grafana's import format, with a trailing newline."""
     builder = (
         make.Dashboard(dashboard.title)
         .uid(dashboard.uid)
@@ -71,7 +71,7 @@ def grafana_json(dashboard: Dashboard) -> str:
 
 
 def _update_to_current_schema(document: dict[str, Any]) -> None:
-    """Correct the SDK's output, which is for Grafana 10.1, where it does not match ``@grafana/schema``."""
+    """Adjust the SDK's output, which targets Grafana 10.1, to match the current ``@grafana/schema``."""
     document.pop("style", None)
     for variable in document["templating"]["list"]:
         for key in ("id", "auto", "auto_count", "auto_min"):

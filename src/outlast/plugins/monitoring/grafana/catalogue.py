@@ -15,11 +15,11 @@ _LISTED: Final[Registry[Dashboard]] = Registry("dashboards", Dashboard)
 DASHBOARDS: Final = tuple(sorted(_LISTED.values(), key=lambda board: board.rank))
 
 FAULT_QUERY: Final = "outlast_drill_fault_active"
-"""Has a series for each active fault, which dashboards show as annotations."""
+"""The query for fault annotations on the dashboards. It returns one series for each active fault."""
 
 
 def json_path(file: str) -> Path:
-    """Return where a dashboard's JSON is: in the directory ``dashboards`` of the plugin that lists it."""
+    """Return the path of a dashboard's JSON, in the ``dashboards`` directory of the plugin that registers it."""
     if (owner := _LISTED.plugin_of(file)) is None:
         raise UnavailableError(
             f"unknown dashboard {file}", hint="list the dashboards with: outlast ls dashboards"

@@ -16,7 +16,7 @@ PROVISIONING_FOLDER: Final = "provisioning"
 
 
 def dashboard_json(file: str) -> str:
-    """Return a shipped dashboard, by its file's name without .json."""
+    """Return the JSON of a shipped dashboard. ``file`` is the file name without ``.json``."""
     try:
         return json_path(file).read_text()
     except OSError as error:
@@ -33,7 +33,8 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
         place: The directory in which Grafana will find the dashboards.
         prometheus_url: The URL at which Grafana will reach Prometheus.
     """
-    # under the old command name, holdfast, this overwrites that command's earlier export
+    # Name the files and UIDs after the command. If Outlast is run by its former name, holdfast, the export
+    # then overwrites an earlier holdfast export.
     name = program_name()
     source = {
         "name": name.title(),

@@ -18,7 +18,7 @@ class Query:
 
 @dataclass(frozen=True, slots=True)
 class PanelState:
-    """The name and colour of one of a panel's values."""
+    """The label and colour with which a panel displays one value of a metric."""
 
     value: int
     text: str
@@ -33,18 +33,18 @@ PRIMARY_CHANGES: Final = Query(
     "(outlast_primary_changes_total > outlast_primary_changes_total offset $__interval)",
     "{{node}} became primary",
 )
-"""Has one point for each change of primary, whatever the step."""
+"""The annotation query for failovers and switchovers. It marks each change of primary once, at any query step."""
 
 
 @dataclass(frozen=True, slots=True)
 class DashboardPanel:
-    """One panel.
+    """A panel of a dashboard.
 
     Attributes:
         unit: Grafana's name for the unit.
         width: The width in columns, out of 24.
         sparse: Whether the panel is empty on a healthy, idle cluster.
-        states: The names and colours of its values.
+        states: The labels and colours with which particular values are displayed.
         shows_name: Whether a stat panel shows the name of its series instead of the value.
     """
 
@@ -69,14 +69,16 @@ class DashboardRow:
 
 @dataclass(frozen=True, slots=True)
 class Dashboard:
-    """One dashboard.
+    """The definition of a dashboard, from which Grafana's JSON is generated.
 
     Attributes:
-        file: The name under which its plugin lists it. Its JSON is ``dashboards/FILE.json`` in that plugin.
-        system: The system whose cluster fills it.
+        file: The name under which a plugin registers the dashboard. The JSON is in that plugin's
+            ``dashboards/FILE.json``.
+        system: The system or service whose metrics the dashboard shows.
         faults: Whether faults are shown as annotations.
-        rank: Dashboards of a lower rank are listed first.
-        failovers: The annotation that marks failovers and switchovers, and its title.
+        rank: The sort key. Dashboards with a lower rank are listed first.
+        failovers: The annotation query that marks failovers and switchovers. Its legend is the annotation's
+            title.
     """
 
     file: str
@@ -102,7 +104,7 @@ def one(
 
 
 def stat(title: str, about: str, expr: str, unit: str = "short", legend: str = "") -> DashboardPanel:
-    """Return a small panel that shows the newest value, or with a legend the name of the newest series."""
+    """Return a small panel that shows the current value. If ``legend`` is set, it shows the series name instead."""
     return DashboardPanel(title, about, (Query(expr, legend),), unit, "stat", 4, shows_name=bool(legend))
 
 
@@ -114,7 +116,7 @@ def timeline(
 
 
 def state_labels(title: str, about: str, expr: str) -> DashboardPanel:
-    """Return a timeline of a metric that has each node's state in a label."""
+    """Return a state timeline panel for a metric that reports each node's state in a ``state`` label."""
     return timeline(title, about, expr, (PanelState(1, "in this state", "blue"),), "{{node}}: {{state}}")
 
 

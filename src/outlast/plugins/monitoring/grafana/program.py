@@ -25,7 +25,11 @@ PROGRAM: Final = "grafana"
 LOG: Final = "log/grafana.log"
 CONFIG_FILE: Final = "grafana.ini"
 ADMIN: Final = "grafana-admin"
-"""The administrator's login. It is listed among the lab's database users, one of which may be called admin."""
+"""The login of Grafana's administrator.
+
+It is not ``admin``, because its password is stored with those of the lab's database users, and a database
+user may have that name.
+"""
 
 _PACKAGE_HOME: Final = Path("/usr/share/grafana")
 _OFFLINE: Final = {
@@ -54,9 +58,10 @@ class GrafanaInstall:
 
 
 def find(spec: ClusterSpec) -> GrafanaInstall | None:
-    """Return the Grafana that ``bin`` names, or else the installed one; None if there is none.
+    """Return the Grafana that the spec's ``bin`` setting selects, or else the installed Grafana, or else None.
 
-    Raises UnavailableError for a program that is missing, or that has no home directory.
+    Raises UnavailableError if the selected program is missing, or if Grafana's home directory cannot be
+    found.
     """
     path = own_program(spec, PROGRAM)
     if path is None and missing(PROGRAM, image=spec.image):
@@ -99,7 +104,7 @@ def configuration(folder: Path, address: str, password: str, first_dashboard: st
         "dashboards": {"default_home_dashboard_path": folder / DASHBOARDS_FOLDER / f"{first_dashboard}.json"},
         **_OFFLINE,
     }
-    # Between triple quotes, # and ; do not start a comment.
+    # Values are triple-quoted so that Grafana does not treat a # or ; in them as the start of a comment.
     return "\n".join(
         f"[{name}]\n" + "".join(f'{key} = """{value}"""\n' for key, value in settings.items())
         for name, settings in sections.items()

@@ -5,4 +5,4 @@ from typing import Final
 
 PAGE_FILES: Final = Path(__file__).parent / "static"
 SHARED_FILES: Final = ("theme.css", "chart.css", "chart.js")
-"""The files that the live page uses too."""
+"""The static files that this page shares with Outlast's live status page."""

@@ -12,15 +12,15 @@ FILE: Final = "dashboard-page.json"
 
 @dataclass(frozen=True, slots=True)
 class PageConfig:
-    """What the page serves.
+    """The configuration of the built-in dashboard page's server.
 
     Attributes:
-        prometheus: Its address:port; None if the lab has none.
-        no_prometheus: Why the lab has no Prometheus, and what to do about it.
+        prometheus: The ``address:port`` of Prometheus, or None if the lab has no Prometheus.
+        no_prometheus: A message that explains why the lab has no Prometheus, and what to do about it.
         reason: Why the page is shown instead of Grafana.
-        dashboards: Grafana's JSON of each dashboard. The first one is the home page.
-        unused: The uids of the dashboards that are for systems or services which the lab does not have.
-        started_ms: The wall time at which the page was started. The default time range begins no earlier.
+        dashboards: The Grafana JSON of each dashboard. The first dashboard is the home page.
+        unused: The UIDs of the dashboards for systems or services that the lab does not have.
+        started_ms: The wall-clock time at which the server started. The default time range begins no earlier.
     """
 
     address: str
@@ -34,10 +34,10 @@ class PageConfig:
     started_ms: int
 
     def to_json(self) -> bytes:
-        """Return the file's content."""
+        """Return the contents of the configuration file."""
         return json.dumps(asdict(self)).encode()
 
     @classmethod
     def load(cls, path: Path) -> PageConfig:
-        """Read the file."""
+        """Read the configuration from a JSON file."""
         return cls(**json.loads(path.read_bytes()))

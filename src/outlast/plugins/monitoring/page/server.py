@@ -1,10 +1,12 @@
-"""The built-in dashboard page's server. It only reads, and needs nothing but the standard library.
+"""The HTTP server of the built-in dashboard page. It is read-only and needs only the standard library.
 
-GET /, /d/UID                           the page
-GET /static/NAME                        its scripts and styles
-GET /api/dashboards                     the lab and its dashboards
-GET /api/health                         that it runs, at the same path as in Grafana
-GET /api/v1/query, /api/v1/query_range  passed on to the lab's Prometheus
+These are the endpoints:
+
+    GET /, /d/UID                           the page
+    GET /static/NAME                        the page's scripts and styles
+    GET /api/dashboards                     the lab's name and its dashboards
+    GET /api/health                         a liveness check, at the same path as Grafana's
+    GET /api/v1/query, /api/v1/query_range  queries, which are proxied to the lab's Prometheus
 """
 
 from __future__ import annotations
@@ -33,11 +35,11 @@ _JSON: Final = "application/json"
 _TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 
 Reply = tuple[int, str, bytes]
-"""Status, media type and body."""
+"""An HTTP response: the status code, the media type and the body."""
 
 
 class PageServer(socketserver.ThreadingTCPServer):
-    """Serves the page. It is not an ``HTTPServer``, which would look up its own name in DNS."""
+    """Serves the page. It does not extend ``HTTPServer``, because that class makes a DNS lookup at startup."""
 
     allow_reuse_address = True
     daemon_threads = True
@@ -87,7 +89,7 @@ class _PageHandler(BaseHTTPRequestHandler):
     server: PageServer
 
     def handle(self) -> None:
-        with contextlib.suppress(ConnectionError):  # browsers drop the requests that they no longer need
+        with contextlib.suppress(ConnectionError):  # a browser disconnects when it cancels a request
             super().handle()
 
     def do_GET(self) -> None:
@@ -105,7 +107,7 @@ class _PageHandler(BaseHTTPRequestHandler):
     do_HEAD = do_GET
 
     def log_message(self, format: str, *args: object) -> None:
-        """Log nothing: an open page sends several requests per second."""
+        """Suppress the access log, because an open page sends several requests per second."""
 
 
 def _error(status: int, message: str) -> Reply:
