@@ -29,20 +29,20 @@ _FURTHER_FAILURES: Final = (
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
-    """Return the effective replication mode. Synchronous replication is always quorum-based here."""
+    """Return the effective replication mode. In pg_auto_failover, synchronous replication is quorum-based."""
     return replace(stated_mode(spec), is_quorum=spec.sync != "off")
 
 
 class KeeperFailures(FailureCatalog):
-    """Adds the failures of the monitor and of pg_autoctl."""
+    """The failures to test on pg_auto_failover, which add those of the monitor and pg_autoctl to the standard set."""
 
     restarts_postgres = True
 
     def unseen_loop_s(self) -> float:
-        """Return the period of the loop that detects a failure.
+        """Return the period of the loop that detects a failure, in seconds.
 
-        Keepers report every second. The health check's period counts only if the check takes longer to fail
-        than ``node_considered_unhealthy_timeout``.
+        The period is 1 s, because keepers report every second. If a health check takes longer to fail than
+        ``node_considered_unhealthy_timeout``, the health check's period is used instead, if it is longer.
         """
         pace = settings.pace(self.spec)
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
@@ -52,7 +52,10 @@ class KeeperFailures(FailureCatalog):
         return name in _FURTHER_FAILURES or super()._supports(name)
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield a failover in which the preferred standby must first fetch WAL from another, if priorities differ."""
+        """Yield a failover in which the preferred standby lags and must first fetch WAL from another standby.
+
+        This case applies only if the promotable standbys have different priorities.
+        """
         if len({settings.priority(node) for node in self.standbys} - {0}) > 1:
             preferred, primary = max(self.standbys, key=settings.priority).name, self.spec.primary().name
             yield self.weakness(
@@ -65,16 +68,17 @@ class KeeperFailures(FailureCatalog):
             )
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the loss of the monitor, for longer than a keeper waits before it assumes a partition."""
+        """Yield an outage of the monitor that lasts longer than the keepers' ``network_partition_timeout``."""
         away_s = settings.pace(self.spec)["network_partition_timeout"] + 5
         yield self.survived(
             "monitor-down", "The monitor loses power", step("host_power_off", "monitor", away_s), outage_s=4
         )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the standard pitfalls, then the death of pg_autoctl on the primary.
+        """Yield the standard pitfalls, followed by a crash of pg_autoctl on the primary.
 
-        That must cause no failover, because the monitor keeps a primary whose PostgreSQL still responds.
+        That crash must not cause a failover, because the monitor does not replace a primary whose PostgreSQL
+        still responds.
         """
         yield from super().pitfalls()
         away_s = math.ceil(settings.detection_s(self.spec)) + 5
@@ -95,12 +99,12 @@ class KeeperFailures(FailureCatalog):
 
 
 class KeeperRemedies(RemedyCatalog):
-    """Adds remedies that change the timeouts of the monitor and the keepers."""
+    """The remedies for pg_auto_failover, which add changes to the monitor's and keepers' timeouts."""
 
     def remedies(self) -> tuple[Remedy, ...]:
-        """Return the remedies. If the preferred standby lagged, equal priorities come first.
+        """Return the remedies. If the failure involved a lagging preferred standby, first propose equal priorities.
 
-        They are not proposed if the failover was only slow.
+        Equal priorities are not proposed if the only problem was a slow failover.
         """
         if self.symptom.drill.name != _CANDIDATE_BEHIND or self.symptom.kind is FindingKind.SLOW_RECOVERY:
             return super().remedies()
@@ -111,11 +115,15 @@ class KeeperRemedies(RemedyCatalog):
         return (*self._legal([Remedy(equal, cost)]), *super().remedies())
 
     def _against_stalls(self) -> Iterator[Remedy]:
-        """Yield nothing: any standby can already acknowledge a commit."""
+        """Yield no remedy for stalled commits, because any standby can already acknowledge a commit."""
         yield from ()
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield shorter timeouts. A keeper demotes its primary only after the standbys' connections time out."""
+        """Yield a remedy that makes an isolated primary demote itself sooner.
+
+        It shortens ``wal_sender_timeout``, because a keeper demotes its primary only after the standbys'
+        connections time out.
+        """
         wait_s = min(
             settings.pace(self.spec)["network_partition_timeout"], max(2, int((self.target_s() or 50) / 5))
         )
@@ -130,7 +138,7 @@ class KeeperRemedies(RemedyCatalog):
             )
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield timeouts that share the RTO between detecting the failure and the old primary's demotion."""
+        """Yield remedies with shorter timeouts, which split the RTO between failure detection and demotion."""
         target_s, now = self.target_s(), settings.pace(self.spec)
         if target_s is None:
             return
@@ -140,7 +148,7 @@ class KeeperRemedies(RemedyCatalog):
                 "node_considered_unhealthy_timeout": detect_ms,
                 "primary_demote_timeout": max(1000, int(available_s * 0.4) * 1000),
                 "network_partition_timeout": max(2, detect_ms // 1000),
-                # A check and all its retries must fit into the same time.
+                # A health check and all its retries must fit within ``detect_ms``.
                 **dict.fromkeys(
                     ("health_check_period", "health_check_timeout", "health_check_retry_delay"),
                     max(100, detect_ms // (2 * now["health_check_max_retries"] + 2) // 100 * 100),
@@ -155,7 +163,11 @@ class KeeperRemedies(RemedyCatalog):
             yield Remedy(lowered, cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Yield the same timeouts as for a failover: commits wait for the last standby until it is marked unhealthy."""
+        """Yield the same remedies as for a slow failover.
+
+        The same timeouts apply, because commits wait for the last standby until the monitor marks it as
+        unhealthy.
+        """
         return self.faster_failover()
 
     def for_no_failover(self) -> Iterator[Remedy]:
@@ -170,7 +182,7 @@ class KeeperRemedies(RemedyCatalog):
         yield from super().for_no_failover()
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield timeouts that outlast the fault."""
+        """Yield the standard remedies, followed by one that makes the timeouts longer than the fault."""
         yield from super().for_needless_failover()
         wait_s, now_s = math.ceil(self.longest_fault_s()) + 5, settings.detection_s(self.spec)
         if wait_s > now_s:

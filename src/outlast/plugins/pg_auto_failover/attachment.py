@@ -41,7 +41,7 @@ from outlast.plugins.postgres.servers.views import Connection
 from outlast.timeout_scaling import scaled
 
 _SLOT: Final = "pgautofailover_standby_"
-"""The prefix of a replication slot's name. The node's id follows it, and is unique on its monitor."""
+"""The prefix of pg_auto_failover's replication slot names. The suffix is the node id, which is unique per monitor."""
 _NODES: Final = b"""
 SELECT nodename, nodehost, nodeport, goalstate::text, formationid || '/' || groupid,
        coalesce(sysidentifier::text, ''), nodeid
@@ -114,7 +114,7 @@ class MonitorAttachment(SwitchoverAttachment):
         )
 
     def missing(self, access: ManagerAccess) -> str | None:
-        """Return what ``access`` lacks, or None if it has the monitor's connection string."""
+        """Return None if ``access`` has the monitor's connection string, or else a message that asks for it."""
         return None if access.monitor else "requires the monitor's connection string"
 
     def manager(self, access: ManagerAccess) -> OutsideMonitor:
@@ -154,13 +154,13 @@ class OutsideMonitor(Monitor):
         try:
             members = await self.members()
         except (psycopg.Error, OSError):
-            return  # a switchover repeats the check
+            return  # it is safe to skip the check, because a switchover repeats it
         self._group(members, servers)
 
     async def sync_policy(self) -> SyncPolicy:
-        """Return the policy that follows from the formation's ``number_sync_standbys``.
+        """Return the synchronous replication policy, based on the formation's ``number_sync_standbys``.
 
-        If that is 0, commits wait for one standby for as long as one is available.
+        If that setting is 0, commits wait for one standby, but only while a standby is available.
         """
         formation, _, group = (await self.leadership()).scope.rpartition("/")
         try:
@@ -217,7 +217,8 @@ class OutsideMonitor(Monitor):
         group = [member for member in members if member.scope == scopes[0]]
         slots = {member.slot for member in group}
         for name, server in servers.items():
-            # A primary has a slot for each other node of its group. Base backups leave slots out, so a clone has none.
+            # Reject a clone of the cluster. The real primary has a replication slot for each other node in
+            # its group, whereas a clone has none of them, because base backups omit slots.
             if len(group) > 1 and not server.is_standby and server.shows_slots and not slots & server.slots:
                 raise WrongTargetError(
                     f"{name} is not the primary of {scopes[0]}: it has no replication slot for a node of that group"

@@ -1,7 +1,7 @@
 """Operations on a running pg_auto_failover cluster: switchover, failover, and changes to nodes and settings.
 
-Each operation uses the monitor's own function if there is one. There is none for reseeding, so a reseeded
-node is dropped and registered again.
+Operations call the monitor's SQL functions where possible. The monitor has no function for reseeding, so a
+node is reseeded by dropping it and registering it again.
 
 Source: pg_auto_failover documentation, "Operating pg_auto_failover".
 """
@@ -58,7 +58,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return await self._move(await self.primary(), target)
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return, for each standby that the monitor would not promote, the reason.
+        """Return the standbys that the monitor would not promote, each mapped to the reason.
 
         Source: ``BuildCandidateList`` in pg_auto_failover's group_state_machine.c.
         """
@@ -215,8 +215,8 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
     async def wait_until_streaming(self, node: str) -> None:
         """Wait until a node is a healthy secondary.
 
-        Its base backup waits for a spread checkpoint, so this forces checkpoints on the primary in the
-        meantime.
+        The node's base backup waits for a spread checkpoint, so this method forces checkpoints on the primary
+        to speed it up.
         """
         nudged = now_ns()
 
@@ -267,7 +267,8 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await keeper.start(self.spec, host, keeper.node_words(self.spec, node, host.folder / "data"))
         await self.wait_until_streaming(node.name)
         await keeper.set_time_outs(self.spec, host)
-        await self.set_sync()  # the monitor raises number-sync-standbys when a second standby joins
+        # restore number-sync-standbys, which the monitor raises when a second standby joins
+        await self.set_sync()
         await self._wait_until_settings_applied()
 
     async def _wait_until_settings_applied(self) -> None:
@@ -282,7 +283,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await wait_for(unmet, SETTINGS_TIMEOUT_S, "the primary to apply its replication settings")
 
     async def _drop(self, node: str) -> int | None:
-        """Stop pg_autoctl on a node and remove the node from the monitor. Return its id, or None if it had none."""
+        """Stop pg_autoctl on a node and remove the node from the monitor. Return its id, or None if it is not found."""
         row = next((row for row in await self.rows() or () if row.name == node), None)
         await self.stop_node(node)
         if row is None:
@@ -291,9 +292,9 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         return row.node_id
 
     async def _forget_slot(self, slot: str) -> None:
-        """Wait for the keepers to drop a removed node's replication slot, and drop it wherever they do not.
+        """Wait for the keepers to drop a removed node's replication slot, and drop it with SQL where it remains.
 
-        Unreachable nodes are skipped. Their keepers drop the slot when they come back.
+        Unreachable nodes are skipped. Their keepers drop the slot when those nodes come back.
         """
         for node in self.spec.nodes:
             host = self.lab.hosts.get(node.name)

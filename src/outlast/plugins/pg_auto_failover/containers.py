@@ -32,14 +32,15 @@ _MILLISECONDS: Final = {"": 1, "ms": 1, "s": 1000, "min": 60_000}
 
 
 class PgAutoFailoverContainers:
-    """The reader for pg_auto_failover's image and for any other that runs pg_autoctl."""
+    """Imports containers that run pg_autoctl, from pg_auto_failover's official image or from any other image."""
 
     starts = r"pg_autoctl[ \t]+(?:create[ \t]+(?:monitor|postgres|coordinator|worker)|run|node[ \t]+run)"
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
         """Classify the container as the monitor or as a node, or return None if it is neither.
 
-        A node's cluster is named after its formation, and also after its monitor if there are several.
+        A node's cluster is named after the node's formation. If the project has several monitors, the name
+        also includes the monitor's host.
         """
         is_addressed = any(
             container.is_named_in(_monitor_host(other)) for other in project if other is not container
@@ -48,7 +49,7 @@ class PgAutoFailoverContainers:
         found = container.find(r"\bpg_autoctl\b")
         joins = not found and "autoctl_node" in (
             container.option("monitor") or ""
-        )  # pg_autoctl runs in an entrypoint that is not visible here
+        )  # a --monitor option shows that the image's entrypoint runs pg_autoctl
         if not (found or joins or is_addressed or _NAME.search(words)):
             return None
         at = found.at if found else container.at
@@ -87,7 +88,7 @@ class PgAutoFailoverContainers:
                     )
         _take_sync(cluster, draft)
         parameters = server_parameters(cluster.primary, draft)
-        parameters.pop("synchronous_standby_names", None)  # the monitor sets it
+        parameters.pop("synchronous_standby_names", None)  # the monitor manages this parameter
         take_parameters(
             draft, {name: str(value) for name, value in parameters.items()}, lambda name: parameters[name].at
         )
@@ -103,7 +104,7 @@ class PgAutoFailoverContainers:
 
 
 def _setting(container: Container, name: str, *variables: str) -> Text | None:
-    """Return a setting from pg_autoctl's options, its variables, or the node's ini file."""
+    """Return a setting from pg_autoctl's command-line options, its environment variables, or the node's ini file."""
     if value := container.option(name, *variables):
         return value
     for file in container.files:
@@ -128,7 +129,8 @@ def _monitor_host(container: Container) -> str:
 def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
     """Import the effective synchronous mode.
 
-    Unless ``number_sync_standbys`` is set explicitly, the monitor raises it to 1 when a second standby joins.
+    Unless ``number_sync_standbys`` is set explicitly, the monitor raises that setting to 1 when a second
+    standby joins.
     """
     quorum = {
         container: _setting(container, "replication-quorum", "PG_AUTOCTL_REPLICATION_QUORUM")

@@ -28,7 +28,7 @@ _DEFAULTS: Final = {
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the settings of the monitor, the keepers and the servers of both."""
+    """Return the pg_auto_failover settings, and the PostgreSQL parameters of the data nodes and of the monitor."""
     # The monitor itself raises number-sync-standbys to 1 when a third voting node joins.
     defaults = {**_DEFAULTS, "number-sync-standbys": int(len(settings.voters(spec)) > 2)}
     table = DefaultsTable(

@@ -14,7 +14,7 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
 
 
 class AutoctlEditor(ConfigEditor):
-    """Produces only commands, and edits no file."""
+    """Produces the commands that apply a change of settings to pg_auto_failover. It does not edit any files."""
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Return the pg_autoctl commands, and the ALTER SYSTEM statements for the monitor, that apply a change."""
@@ -31,8 +31,8 @@ class AutoctlEditor(ConfigEditor):
                 f"On the monitor, run: {command}" for command in (*commands, "SELECT pg_reload_conf();")
             ]
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
-            # An isolated primary must demote itself before the monitor replaces it. This order keeps that
-            # true while only one of the two steps has been applied.
+            # An isolated primary must demote itself before the monitor replaces it. To keep that true between
+            # the steps, change the keepers first if their timeout gets shorter, and last otherwise.
             old_s, new_s = (
                 settings.pace(spec)["network_partition_timeout"] for spec in (change.before, change.after)
             )

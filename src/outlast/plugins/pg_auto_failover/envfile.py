@@ -39,7 +39,10 @@ _HEARTBEAT = "PG_AUTOCTL_HEARTBEAT_INTERVAL"
 _DEBUG = "PG_AUTOCTL_DEBUG"
 _KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG)
 _NEAR_MISS = 0.8
-"""The similarity at which a key counts as a likely misspelling. APP_USR is above it, and APP_PORT is below."""
+"""The similarity ratio from which an unknown key is reported as a misspelling of a known key.
+
+The value is chosen so that APP_USR is reported and APP_PORT is not.
+"""
 _SWITCH = {
     "true": True,
     "on": True,
@@ -82,7 +85,8 @@ class EnvSettings:
             # Imported here, because loading a cluster file must not import the database driver.
             from outlast.plugins.pg_auto_failover.settings import health_check_rules
 
-            # The user's rules precede the lab's, so this one would otherwise admit the health check's role too.
+            # The user's pg_hba rules precede the lab's rules. Put the health check's rules first, because the
+            # new line would otherwise admit that role, whose password is public.
             guard = health_check_rules(spec) if spec.system == "pg_auto_failover" else []
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
             postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, *guard, line))
@@ -101,7 +105,7 @@ class EnvSettings:
 
 
 def load_env_file(path: str | Path) -> EnvSettings:
-    """Read an env file. Raises ConfigError with the file, the key and the line, but never with the value."""
+    """Read an env file. A ConfigError names the file, the key and the line, but omits the value."""
     values = parse_env(read_text(Path(path)), file=str(path), wanted=_KNOWN)
     for key, (value, line) in values.items():
         placeholder = placeholder_in(value)
@@ -124,7 +128,7 @@ _Values = dict[str, tuple[str, int]]
 
 
 def _unused(values: _Values, file: str) -> tuple[str, ...]:
-    """Return a note for each key that looks like a misspelling, then one for all other unused keys."""
+    """Return a warning for each key that looks misspelt, and a single warning that lists all other unused keys."""
     notes, foreign = [], []
     for key, (_, line) in values.items():
         if key in _KNOWN:

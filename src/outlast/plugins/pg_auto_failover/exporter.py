@@ -48,7 +48,7 @@ STATE_CODES: Final[Mapping[str, int]] = {
 
 UNKNOWN: Final = -1
 SILENT_S: Final = 5.0
-"""A keeper reports once a second. It counts as down if it has not reported for this long."""
+"""The number of seconds without a report after which a keeper counts as down. Keepers report once a second."""
 
 _QUERY: Final = """
 SELECT nodename, reportedstate::text, health, candidatepriority, extract(epoch FROM now() - reporttime)::float8

@@ -69,7 +69,7 @@ OURS: Final = {"pg_ctl": PG_CTL, "postgres": POSTGRES}
 async def programs(spec: ClusterSpec, host: Host, install: PostgresInstall) -> str:
     """Return the directory in which pg_autoctl should find PostgreSQL's programs on a host.
 
-    If the workaround is enabled, this is the wrappers' directory, which is created on first use.
+    If the workaround is enabled, return the directory of the wrapper scripts, and create it on first use.
     """
     if not settings.pace(spec)["mend_fast_forward"]:
         return str(install.bin_dir)
@@ -81,7 +81,8 @@ async def programs(spec: ClusterSpec, host: Host, install: PostgresInstall) -> s
             link = folder / program.name
             if program.name not in OURS and not link.is_symlink():
                 link.symlink_to(program)
-        for name, script in sorted(OURS.items(), reverse=True):  # pg_ctl last: it marks completion
+        # write pg_ctl last, because its presence marks the directory as complete
+        for name, script in sorted(OURS.items(), reverse=True):
             await host.put(f"{FOLDER}/{name}", (script % _quoted(str(install.bin_dir))).encode(), 0o755)
     return str(folder)
 

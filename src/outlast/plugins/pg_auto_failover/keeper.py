@@ -24,11 +24,15 @@ from outlast.systems.credentials import PASSFILE
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"
 HINT: Final = "run `make systems` as root, or run `apt-get install postgresql-VERSION-auto-failover`"
-"""Kept for compatibility; errors name the version."""
+"""A generic installation hint, kept for compatibility. Error messages use a hint that names the PostgreSQL version."""
 COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
 _UNIT: Final = f"unit/{PROCESS}"
-"""A script with pg_autoctl's own name, so that a fault or a stop that signals pg_autoctl also ends its restarts."""
+"""The path of the script that restarts pg_autoctl, like a systemd unit.
+
+The script has the same name as pg_autoctl, so a fault or a shutdown that signals pg_autoctl by name also
+stops the restart loop.
+"""
 _UNIT_SCRIPT: Final = b"""\
 #!/bin/sh
 # Restarts pg_autoctl like the unit of "pg_autoctl show systemd": Restart=always, without a start limit.
@@ -125,7 +129,8 @@ def run_words(host: Host) -> list[str]:
 async def start(spec: ClusterSpec, host: Host, arguments: Sequence[str]) -> None:
     """Prepare a host and start pg_autoctl on it. pg_autoctl then starts PostgreSQL.
 
-    With the arguments of ``run_words``, it is restarted whenever it exits by itself.
+    If ``arguments`` are those that ``run_words`` returns, pg_autoctl is restarted whenever it exits by
+    itself.
     """
     program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
     await _make_ready(host)
@@ -194,7 +199,8 @@ async def _environment(spec: ClusterSpec, host: Host, install: PostgresInstall) 
         **dict(spec.environment),
         "PATH": f"{await fast_forward_fix.programs(spec, host, install)}:/usr/bin:/bin",
         "HOME": str(host.folder / "home"),
-        "XDG_RUNTIME_DIR": settings.SOCKET_DIR,  # a reboot empties it, which removes stale pid files
+        # a reboot empties this directory, which removes stale pid files
+        "XDG_RUNTIME_DIR": settings.SOCKET_DIR,
         "PGPASSFILE": str(host.folder / PASSFILE),
         "PGUSER": SUPERUSER,
     }
@@ -208,10 +214,10 @@ async def _make_ready(host: Host) -> None:
 
 
 async def _drop_stale_lock(host: Host) -> None:
-    """Remove postmaster.pid if its process is no longer a PostgreSQL server.
+    """Remove postmaster.pid unless the pid in it belongs to a running PostgreSQL process.
 
     Process ids restart at each boot. A host runs so few processes that the old id is soon reused, and
-    pg_autoctl could mistake itself for the server.
+    pg_autoctl could then mistake its own process for the server.
     """
     lock = host.folder / "data/postmaster.pid"
     try:

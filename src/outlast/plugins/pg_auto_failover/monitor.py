@@ -37,10 +37,10 @@ class MonitorRow:
 
     Attributes:
         state: The state that the node last reported.
-        assigned: The goal state that the monitor has assigned to it.
-        health: 1 if its server responds, 0 if it does not, and -1 if it has not been checked yet.
-        votes: Whether it is in the replication quorum.
-        silent_s: The time since its last report.
+        assigned: The goal state that the monitor has assigned to the node.
+        health: 1 if the node's server responds, 0 if it does not, and -1 if it has not been checked yet.
+        votes: Whether the node is in the replication quorum.
+        silent_s: The time since the node's last report.
     """
 
     name: str
@@ -61,7 +61,7 @@ class MonitorRow:
 
 
 class Monitor:
-    """The monitor of a lab, reached through its published port."""
+    """A client of a lab's monitor. It connects through the monitor's published port."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         self._lab = lab

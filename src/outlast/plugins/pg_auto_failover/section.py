@@ -1,6 +1,6 @@
-"""The settings of pg_auto_failover's monitor and keepers, with their own defaults.
+"""The cluster file section for pg_auto_failover's monitor and keeper settings, and the upstream defaults.
 
-Source: its documentation, "Configuring pg_auto_failover".
+Source: pg_auto_failover's documentation, "Configuring pg_auto_failover".
 """
 
 from __future__ import annotations

@@ -114,7 +114,7 @@ class PgAutoFailoverServers(OperableServers):
         return {**super().node_files(node, host), settings.NODE_CONF: conf.encode()}
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return the process names that ``process_ids`` accepts. They are the same on the monitor's host."""
+        """Return the process names that ``process_ids`` accepts. The monitor has the same processes as a data node."""
         return (keeper.PROCESS, POSTGRES)
 
     async def process_ids(self, node: str, process: str) -> list[int]:

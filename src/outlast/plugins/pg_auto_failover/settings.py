@@ -31,12 +31,12 @@ no privileges, and may connect only from the monitor's address.
 """
 
 SOCKET_DIR: Final = "/run/postgresql"
-"""Debian's pg_autoctl always looks for the server's socket here, regardless of its configuration."""
+"""The socket directory. Debian's pg_autoctl always looks for the server's socket here, whatever its configuration."""
 
 NODE_CONF: Final = "node.conf"
-"""The file with one node's own parameters.
+"""The file with the PostgreSQL parameters that are specific to one node.
 
-It is outside the data directory, because base backups and rewinds overwrite the files in there.
+It is outside the data directory, because base backups and rewinds overwrite that directory.
 """
 
 PRIORITY_DEFAULT: Final = 50
@@ -55,10 +55,13 @@ FAST: Final[Mapping[str, int]] = {
     "startup_grace_period": 1000,
     "network_partition_timeout": 2,
 }
-"""The timeouts of the ``fast`` profile. Shorter ones gain nothing, because keepers poll once a second."""
+"""The timeouts of the ``fast`` profile. Shorter timeouts would not help, because keepers poll once a second."""
 
 BRING_UP: Final[Mapping[str, int]] = {"health_check_period": 200}
-"""Overrides that apply during deployment, in every profile. A node joins only after a successful health check."""
+"""The settings that are overridden during deployment, in every profile.
+
+Frequent health checks speed up the deployment, because a node joins only after a successful check.
+"""
 
 MONITOR_CONF: Final = "monitor.conf"
 """The file with the ``pgautofailover.*`` settings, next to the monitor's data directory.
@@ -183,7 +186,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def node_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the data nodes' postgresql.conf parameters. They are identical, because a standby copies the file."""
+    """Return the data nodes' postgresql.conf parameters. All nodes share them, because a standby copies the file."""
     return {
         **_common(),
         **(FAST_PARAMETERS if spec.profile == "fast" else {}),
@@ -224,14 +227,17 @@ def _common() -> dict[str, str]:
         "log_line_prefix": "%m [%p] ",
         "log_checkpoints": "off",
         "logging_collector": "on",
-        "log_directory": "../log",  # beside the data directory, which a base backup replaces
+        "log_directory": "../log",  # outside the data directory, so that the log survives a base backup
         "log_filename": "postgresql.log",
         "log_file_mode": "0600",
     }
 
 
 def health_check_rules(spec: ClusterSpec) -> list[str]:
-    """Return the pg_hba.conf lines that admit the health check's role only from the monitor: its password is public."""
+    """Return the pg_hba.conf lines that admit the health check's role only from the monitor's address.
+
+    The restriction is needed because that role's password is public.
+    """
     return [
         f"host all {HEALTH_USER} {monitor(spec).address}/32 scram-sha-256",
         f"host all {HEALTH_USER} all reject",
@@ -239,7 +245,7 @@ def health_check_rules(spec: ClusterSpec) -> list[str]:
 
 
 def hba_lines(spec: ClusterSpec) -> list[str]:
-    """Return the data nodes' pg_hba.conf lines, which allow password logins from within the lab only."""
+    """Return the data nodes' pg_hba.conf lines: the user's rules, then rules for logins from within the lab."""
     return [
         *POSTGRESQL.of(spec).pg_hba,
         *tls_rules(spec),

@@ -3,8 +3,9 @@
 The monitor starts first. Then the first node registers, the other nodes register and start streaming, and
 finally the synchronous mode is set.
 
-All data directories are copies of one seed. pg_autoctl therefore sees that a standby's data belongs to the
-primary's cluster, and skips the base backup, which would wait minutes for a spread checkpoint.
+All data directories are copies of one pre-initialized directory, the seed. pg_autoctl therefore sees that a
+standby's data belongs to the primary's cluster, and skips the base backup, which would wait minutes for a
+spread checkpoint.
 """
 
 from __future__ import annotations
@@ -81,13 +82,14 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         return {("pg_auto_failover", key): f"{settings.pace(spec)[key] / 1000:g} s" for key in keys}
 
     def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
-        from outlast.plugins.postgres.remedies import with_settings  # lazy: only assessments need it
+        # imported here because only assessments need it
+        from outlast.plugins.postgres.remedies import with_settings
 
         stated = PG_AUTO_FAILOVER.of(spec).get("mend_fast_forward", 0)
         return with_settings(spec, {"pg_auto_failover.mend_fast_forward": stated})
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the programs' own defaults. pg_auto_failover is synchronous by default."""
+        """Return the defaults that apply outside a lab. pg_auto_failover replicates synchronously by default."""
         return {**super().program_defaults(), ("sync",): ("on", "pg_auto_failover's default")}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -220,7 +222,8 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     async def _restart_exited(self, cluster: PgAutoFailoverCluster, progress: Progress) -> None:
         """Restart a new node's pg_autoctl if it has exited, as its systemd unit would. A second exit is an error.
 
-        With ``create --run``, version 2.0 exits if its first connection to the monitor times out.
+        This is needed because ``pg_autoctl create --run`` of version 2.0 exits if its first connection to the
+        monitor times out.
         """
         for name in sorted(cluster._may_restart):
             if await cluster.process_ids(name, keeper.PROCESS) or (rows := await cluster.rows()) is None:

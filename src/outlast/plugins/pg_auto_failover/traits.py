@@ -1,4 +1,4 @@
-"""The traits of pg_auto_failover."""
+"""The properties of the pg_auto_failover system that Outlast can look up without loading the system's code."""
 
 from __future__ import annotations
 

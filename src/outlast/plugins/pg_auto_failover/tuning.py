@@ -1,4 +1,4 @@
-"""The timeout of pg_auto_failover that ``outlast tune`` varies, and how long a stall it tolerates."""
+"""Defines the pg_auto_failover timeouts that ``outlast tune`` varies, and how long a primary may stall."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from outlast.systems.tuning import Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+    """Return two stall durations in seconds: below the first there is no failover, and above the second there is.
 
-    Each bound allows for one second, because keepers report once a second and the monitor decides only when a
-    report arrives.
+    Each bound has a margin of one second, because keepers report once a second and the monitor decides only
+    when a report arrives.
     """
     return max(0, settings.pace(spec)["node_considered_unhealthy_timeout"] / 1000 - 1), settings.detection_s(
         spec

@@ -1,4 +1,4 @@
-"""Replaces upstream's container image: finds the programs that a specification needs and writes each host's files.
+"""Stands in for pg_auto_failover's test image: finds the programs for a ``.pgaf`` test and writes each host's files.
 
 Source: pg_auto_failover's Dockerfile, and its tests/upgrade for the image with two releases.
 """
@@ -26,9 +26,10 @@ from outlast.systems.builds import program_of
 from outlast.systems.programs import self_description
 
 RELEASES: Final = "/usr/local/bin/pgaf"
-"""In an upgrade test, this holds the directories ``prev`` and ``next``, and a link ``current`` to one of them.
+"""The directory with the two releases of an upgrade test.
 
-The specification switches the link.
+It contains the directories ``prev`` and ``next``, and a symlink ``current`` that the test switches from one
+to the other.
 """
 PROGRAM: Final = f"/bin/{keeper.PROCESS}"
 _DEBIAN_DATA: Final = "/var/lib/postgresql"
@@ -36,16 +37,16 @@ _PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_
 
 
 class PgafImage:
-    """The programs that run one specification, as selected by ``bin`` and ``version`` in ``spec``.
+    """The programs that run one ``.pgaf`` file. The cluster spec's ``bin`` and ``version`` settings select them.
 
     Attributes:
         program: The pg_autoctl under test.
-        is_older: Whether the pg_autoctl that the hosts start with lacks ``node run``.
-        is_upgrade: Whether the hosts start with the release that is installed in ``postgres``, and are later
-            upgraded to ``program``.
+        is_older: Whether the hosts start with an older pg_autoctl, which has no ``node run`` command.
+        is_upgrade: Whether this is an upgrade test. The hosts then start with the release that is installed
+            in ``postgres``, and are later upgraded to ``program``.
 
     Raises:
-        UnavailableError: This machine lacks something that the specification needs.
+        UnavailableError: This machine lacks something that the file needs.
     """
 
     def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
@@ -77,7 +78,7 @@ class PgafImage:
         return f"{_DEBIAN_DATA}/{self.postgres.major}/{cluster}" if cluster else PGDATA
 
     def own_folders(self, member: PgafMember) -> tuple[str, ...]:
-        """Return the system directories that a member writes to, and of which it therefore gets a private version."""
+        """Return the system directories that a member writes to. Its host mounts a private directory over each."""
         if "debian-cluster" in member.options:
             return _DEBIAN_DATA, "/etc/postgresql", "/var/log/postgresql"
         return () if member.formation else tuple(self._extension)
@@ -112,7 +113,10 @@ class PgafImage:
             installer.write_text(self._installer())
 
     def _certificates(self, member: PgafMember) -> dict[str, bytes]:
-        """Return a member's keys and certificates. ``node run`` copies the client's to libpq's default location."""
+        """Return a member's keys and certificates, by path.
+
+        ``pg_autoctl node run`` copies the client's files to libpq's default location.
+        """
         if self._authority is None:
             return {}
         client = self._authority.issue(member.name, user="autoctl_node")

@@ -1,4 +1,4 @@
-"""Executes the commands of a specification. A command or an assertion that fails raises ClusterError.
+"""Executes the commands of a ``.pgaf`` test specification. A failed command or assertion raises ClusterError.
 
 Node states are read from the monitor together with its event table, so that a state that lasts less than one
 polling interval is not missed.
@@ -25,9 +25,10 @@ from outlast.timeout_scaling import scaled
 TIMEOUT_S: Final = 90.0
 HEALTH_INTERVAL_S: Final = 2.0
 PAUSE_S: Final = 0.2
-"""The pause before each command.
+"""The pause before each command, in seconds.
 
-It is about the startup time of ``docker compose exec``, on which the specifications implicitly rely.
+It approximates the startup time of ``docker compose exec``, because pg_auto_failover's tests implicitly rely
+on that delay.
 """
 LOOK_S: Final = 0.25
 DEADLOCK_RETRIES: Final = 3
@@ -74,7 +75,7 @@ class KeeperState:
 
 
 class Interpreter:
-    """Runs commands on the services, and reports each command to the ``say`` callback."""
+    """Runs ``.pgaf`` commands on the test's services, and logs each command through the ``say`` callback."""
 
     def __init__(self, services: Mapping[str, PgafService], say: Callable[[str], None]) -> None:
         self._services, self._say = services, say
@@ -85,10 +86,10 @@ class Interpreter:
         self._events: list[KeeperState] = []
 
     async def bring_up(self, formations: Sequence[str], setup: Commands) -> None:
-        """Start the services one at a time, so that the nodes get their ids in the order of the file.
+        """Start the services one at a time, so that the nodes get their ids in file order.
 
-        A setup that waits for a node to become ``single`` relies on the other nodes being slow to start. They
-        are therefore held back until a command names one of them or waits for a set of states.
+        If the setup waits for a node to become ``single``, it relies on the other nodes being slow to start.
+        Those nodes are therefore not started until a command names one of them or waits for a set of states.
         """
         goals = [word for command in setup for word in command.arguments if isinstance(word, StateGoal)]
         alone = {goal.node for goal in goals if goal.state == "single"}
@@ -159,8 +160,8 @@ class Interpreter:
     async def _wait_states(self, states: Sequence[str], group: str | None, timeout_s: float | None) -> None:
         members = [service.member for service in self._services.values() if service.member.formation]
         size = sum(str(member.group) == group for member in members)
-        # Upstream also counts notifications from other groups, so a specification may list more states than
-        # the group has nodes.
+        # pg_auto_failover's own test runner also counts notifications from other groups, so a test may list
+        # more states than the group has nodes. In that case, match the nodes of all groups.
         is_any = group is None or 0 < size < len(states)
 
         async def holds() -> bool:
@@ -345,7 +346,10 @@ class Interpreter:
         return match[1] if match else ""
 
     async def _wait_healthy(self, name: str) -> None:
-        """Wait for the first node's health check, as Compose does upstream. The specifications rely on that wait."""
+        """If ``name`` is the first data node, wait until its health check passes.
+
+        pg_auto_failover's own Compose setup waits in the same way, and the tests rely on that.
+        """
         if name == self._first:
             await asyncio.sleep(HEALTH_INTERVAL_S)
             await _retry(self._services[name].check_health, None)

@@ -70,9 +70,9 @@ class PgafCommand:
     """One command of a step.
 
     Attributes:
-        kind: The alias of its rule in the grammar.
+        kind: The alias of the grammar rule that matched the command.
         arguments: The values that the rule captures.
-        text: Its source text, with whitespace collapsed.
+        text: The command's source text, with whitespace collapsed.
     """
 
     kind: str
@@ -86,7 +86,7 @@ Commands = tuple[PgafCommand, ...]
 
 @dataclass(frozen=True, slots=True)
 class PgafFile:
-    """A parsed specification.
+    """A parsed ``.pgaf`` test specification.
 
     Attributes:
         members: The monitors, followed by the data nodes.

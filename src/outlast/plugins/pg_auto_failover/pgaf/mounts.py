@@ -1,4 +1,4 @@
-"""Runs on a host after each boot, and mounts the host names, users and directories that specifications expect."""
+"""Runs on a host after each boot, and mounts the files and directories that ``.pgaf`` tests expect."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from outlast.hosts.agent.syscalls import MS_BIND, mount
 
 FILES: Final = "fs"
 ROOT: Final = "/run/fs"
-"""Where each host mounts its ``FILES`` directory.
+"""The mount point of each host's ``FILES`` directory.
 
-Tablespaces need the same path on every host, and Unix sockets need a short one.
+The mount is needed because tablespaces need the same path on every host, and Unix sockets need a short path.
 """
 
 
 def main() -> None:
-    """Bind-mount the host's files in its own mount namespace. The working directory must be the host's directory.
+    """Bind-mount the host's files in its mount namespace. The working directory must be the host's directory.
 
-    The command-line arguments are further paths to replace with the host's own versions under ``ROOT``.
+    Each command-line argument is an additional path, over which the same path under ``ROOT`` is mounted.
     """
     for folder in (ROOT, "/run/postgresql"):
         Path(folder).mkdir(exist_ok=True)

@@ -1,4 +1,4 @@
-"""Runs one specification in an empty lab, and produces a report with one check for each step.
+"""Runs one ``.pgaf`` test specification in an empty lab, and produces a report with one check for each step.
 
 The run stops at the first failed step, because later steps depend on it. No port is published, because these
 clusters use ``trust`` authentication.
@@ -35,7 +35,7 @@ from outlast.systems.builds import build_folders
 
 
 class PgafRun:
-    """A specification and the programs that run it, as selected by ``bin`` and ``version`` in ``spec``.
+    """A runnable ``.pgaf`` test: the parsed file, and the programs that ``bin`` and ``version`` select for it.
 
     The constructor raises UnavailableError if the programs are missing or too old, before any lab is created.
     """
@@ -88,8 +88,8 @@ class PgafRun:
                     finding = Finding(
                         name, Verdict.INVALID, f"the cluster did not start (see its logs): {error.message}"
                     )
-                # Specifications race their sleeps and reads against the cluster, so overload can fail any
-                # step.
+                # These tests assume that the cluster reacts within fixed sleeps, so an overloaded machine can
+                # fail any step. Such a failure is reported as invalid.
                 if busy := too_busy(watch.lateness(), (), began, now_ns()):
                     finding = Finding(
                         name, Verdict.INVALID, f"{busy}: {finding.summary}", obstacle="overload"

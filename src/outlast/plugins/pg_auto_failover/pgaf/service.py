@@ -1,4 +1,4 @@
-"""A lab host that replaces one of upstream's Compose services. It powers off when its pg_autoctl exits."""
+"""Runs a service of pg_auto_failover's Compose tests on a lab host, which powers off when its pg_autoctl exits."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LIFETIME_S: Final = 86_400.0
 
 
 class PgafService:
-    """One member of a specification, running on its own host."""
+    """One monitor or data node of a ``.pgaf`` test, running on its own host."""
 
     def __init__(self, file: PgafFile, member: PgafMember, host: Host, image: PgafImage) -> None:
         self.member = member
@@ -47,7 +47,8 @@ class PgafService:
             self._env["PG_AUTOCTL_EXTENSION_VERSION"] = version
         if "suspended" in member.options:
             self._env["PG_AUTOCTL_SUSPENDED"] = "1"
-        if image.is_upgrade:  # otherwise pg_autoctl starts its services from the link's old target
+        # make pg_autoctl start its services through the symlink, so that they switch to the new release
+        if image.is_upgrade:
             self._env["PG_AUTOCTL_DEBUG_BIN_PATH"] = ROOT + PROGRAM
         self._deferred = {"create", "launch"} & member.options.keys()
         self._plugged = True
@@ -88,7 +89,8 @@ class PgafService:
                 return
             await self._boot()
         if "debian-cluster" in self.member.options and not self._outside(self._pgdata).exists():
-            # `node run` would do this through sudo, which the hosts lack.
+            # Create the Debian cluster here, because `node run` would need sudo for that and the hosts have
+            # no sudo.
             version, cluster = Path(self._pgdata).parts[-2:]
             await self.output("pg_createcluster", "--port=5432", version, cluster, "--", "--auth=trust")
         if not (self._image.is_older and self._deferred):
@@ -144,7 +146,8 @@ class PgafService:
         done = await self.run(*argv, may_boot=may_boot)
         if done.code:
             lines = (done.stderr or done.stdout).splitlines()
-            cause = [line for line in lines[:-4] if " ERROR " in line][:1]  # the first error may be far up
+            # also quote the first error, which may precede the last four lines
+            cause = [line for line in lines[:-4] if " ERROR " in line][:1]
             raise ClusterError(f"{argv[0]} exited with status {done.code}: {' '.join(cause + lines[-4:])}")
         return (done.stderr + done.stdout).strip()
 
@@ -154,7 +157,7 @@ class PgafService:
             raise ClusterError(f"{self.member.name} is still being created")
         if (
             self._image.is_older
-        ):  # otherwise base backups wait minutes for a spread checkpoint; standbys inherit the setting
+        ):  # disable spread checkpoints, which delay base backups by minutes; standbys inherit the setting
             hurry = "ALTER SYSTEM SET checkpoint_completion_target = 0"
             await self.output(
                 "psql", "-Xw", "-c", hurry, "-c", "SELECT pg_reload_conf()", "postgres", "docker"
@@ -169,7 +172,8 @@ class PgafService:
         await self._host.power_on()
         if not self._plugged:
             await self._host.plug(False)
-        # Process ids restart at each boot, so the old server's id would soon belong to another program.
+        # Remove the stale pid file. Process ids restart at each boot, so another program would soon get the
+        # old server's id.
         self._outside(f"{self._pgdata}/postmaster.pid").unlink(missing_ok=True)
         argv = ["outlast.plugins.pg_auto_failover.pgaf.mounts:main", *self._image.own_folders(self.member)]
         mounts = Program("mounts", argv, LOG, module=True)
@@ -202,7 +206,7 @@ class PgafService:
         return Program(Path(argv[0]).name, ["/usr/bin/env", *words], LOG, env=self._env, uid=POSTGRES_UID)
 
     def _relocate(self, text: str) -> str:
-        """Prefix the paths of upstream's image with ``ROOT``, because the machine's directories are read-only."""
+        """Prefix the container paths in ``text`` with ``ROOT``, because the host's system directories are read-only."""
         folders = "|".join(map(re.escape, (HOME, "/etc/pgaf", RELEASES, *self.member.volumes)))
         return re.sub(rf"(?<![\w/])(?={folders})(?!/var/lib/postgresql)", ROOT, text)
 
