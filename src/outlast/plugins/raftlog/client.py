@@ -1,6 +1,6 @@
 """A client for raftlog's registers, which uses the admin port. Writes go to the leader, and reads to any member.
 
-Each client reads from its own assigned member, so that partitioned members also receive reads. raftlog
+The clients are spread over the members for reads, so that partitioned members also receive reads. raftlog
 guarantees that a read is either linearizable or fails. The docstring of raftlog's ``admin/api.py`` defines
 the outcome of each HTTP status.
 """
@@ -35,9 +35,10 @@ class RaftlogRegisters:
         self._near: HttpConnection | None = None
 
     async def connect(self) -> None:
-        """Connect to the client's own member, and to the leader that is reported for the highest term.
+        """Connect to the client's assigned member for reads, and to the leader for writes.
 
-        A pinned client uses its own member for writes too.
+        If the members disagree about the leader, the report with the highest term wins. A pinned client also
+        writes to its assigned member.
         """
         leader = self._own if self._pinned else await self._find_leader()
         self._leader = await HttpConnection.open(*leader)

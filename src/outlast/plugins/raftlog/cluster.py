@@ -20,7 +20,7 @@ from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 ENTRY: Final = "raftlog.cli:main"
 KEY_TIMEOUT_S: Final = 12.0
-"""Longer than raftlog's own request timeout of 10 s."""
+"""The timeout for reading or writing a register, in seconds. It exceeds raftlog's own request timeout of 10 s."""
 
 
 def _total(status: Mapping[str, Any], index: str) -> int:
@@ -28,7 +28,7 @@ def _total(status: Mapping[str, Any], index: str) -> int:
 
 
 class RaftlogCluster(ConsensusCluster):
-    """A cluster of members that serve the Kafka protocol.
+    """A running raftlog cluster, whose members serve the Kafka protocol.
 
     The reported leader and term are those of shard 0. A log position is the sum of the indexes of all shards.
     """
@@ -72,7 +72,7 @@ class RaftlogCluster(ConsensusCluster):
             return []
 
     async def start_server(self, node: NodeSpec) -> None:
-        """Start raftlog by forking the host's init process, which has already imported it."""
+        """Start raftlog by forking the host's init process, which has already imported raftlog's modules."""
         environment = dict(self.spec.environment)
         if not self.spec.fsync:
             environment[settings.NO_FSYNC] = "1"

@@ -21,7 +21,7 @@ NO_FSYNC: Final = "RAFTLOG_UNSAFE_NO_FSYNC"
 
 PROFILES: Final = {"default": "default", "fast": "tuned"}
 ELECTION_S: Final = {"default": 1.0, "fast": 0.4}
-"""The time within which raftlog elects a new leader, by the name of Outlast's profile."""
+"""The time within which raftlog elects a new leader, in seconds, for each of Outlast's profiles."""
 
 MARGIN_S: Final = 5.0
 
@@ -60,7 +60,7 @@ def config(spec: ClusterSpec, node: NodeSpec, published: Mapping[str, int]) -> s
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return the outage that the timing allows when the leader is lost."""
+    """Return the expected downtime after the loss of the leader: the election time plus a margin."""
     election_s = ELECTION_S[spec.profile]
     return OutageModel(
         election_s + MARGIN_S,
