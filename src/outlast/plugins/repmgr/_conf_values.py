@@ -1,4 +1,4 @@
-"""The values for repmgr.conf that labs and the editors of the user's files share."""
+"""Helpers that produce repmgr.conf values, both for labs and for edits to the user's files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ FENCE_SETTING: Final = "child_nodes_disconnect_command"
 
 
 def common_settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
-    """Return the changed settings that are the same on every node: all but conninfo and the built-in fence."""
+    """Return the changed settings that have the same value on every node.
+
+    This excludes ``conninfo`` and the built-in ``fence`` command, whose values depend on the node.
+    """
     stated = change.named("repmgr").items()
     return {
         name: value
@@ -24,6 +27,6 @@ def common_settings(change: pg.SettingsChange) -> dict[str, JsonValue]:
 
 
 def fence_command(pg_bindir: str, data_directory: str) -> str:
-    """Return the command that stops a primary. repmgrd expands ``%`` in it and then passes it to a shell."""
+    """Return a shell command that stops a primary. ``%`` is escaped, because repmgrd expands it in the command."""
     arguments = [posixpath.join(pg_bindir, "pg_ctl"), "stop", "-m", "immediate", "-D", data_directory]
     return shlex.join(arguments).replace("%", "%%")

@@ -1,4 +1,4 @@
-"""What primary_visibility_consensus requires of repmgrd's timing. Source: repmgrd-physical.c, do_election."""
+"""Computes the retries that primary_visibility_consensus needs. Source: repmgrd-physical.c, do_election."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import math
 
 
 def attempts_for_consensus(monitor_interval_s: int, reconnect_interval_s: int) -> int:
-    """Return the fewest reconnect_attempts after which no other node still counts a crashed primary as visible.
+    """Return the lowest ``reconnect_attempts`` with which a crashed primary is replaced despite the consensus check.
 
-    It is visible for two monitoring intervals. A standby that gives up sooner cancels the failover for good.
+    The other nodes still report a crashed primary as visible for two monitoring intervals. If a standby stops
+    retrying and holds the election within that time, the failover is cancelled permanently.
     """
     return math.ceil(2 * monitor_interval_s / max(1, reconnect_interval_s)) + 1

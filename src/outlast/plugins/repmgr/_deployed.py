@@ -1,4 +1,4 @@
-"""A deployment of repmgr in the terms of a cluster file, and the editor of its files."""
+"""Translates the user's repmgr deployment into cluster file settings, and edits its repmgr.conf files."""
 
 from __future__ import annotations
 
@@ -21,27 +21,31 @@ _PRIORITY_MAX: Final = 100
 
 
 class DeployedRepmgr(DeployedCluster):
-    """The slowest timing counts for all nodes, because any of them may be the one to notice a failure."""
+    """The user's repmgr deployment, expressed as the settings of a cluster file.
+
+    Each failure detection setting takes its highest value among the nodes, because any node may be the one
+    that notices a failure.
+    """
 
     @cached_property
     def _nodes(self) -> dict[str, RepmgrNode]:
         return {service.host.name: RepmgrNode.of(service) for service in self.deployment.running("repmgrd")}
 
     def is_node(self, host: str) -> bool:
-        """Leave out a witness."""
+        """Return whether a host is a data node. A witness is not."""
         return host not in self._nodes or not self._nodes[host].is_witness
 
     def node_keys(self, host: str) -> dict[str, Any]:
-        """Return a node's priority. Without repmgrd, it is never promoted."""
+        """Return a node's ``priority`` setting. A node without repmgrd gets 0, because it is never promoted."""
         priority = self._nodes[host].number("priority") if host in self._nodes else 0
         return {"priority": max(0, min(priority, _PRIORITY_MAX))}
 
     def manager_services(self) -> list[str]:
-        """Return the witness, if there is one."""
+        """Return ``["witness"]`` if the deployment has a witness, and otherwise an empty list."""
         return ["witness"] if any(node.is_witness for node in self._nodes.values()) else []
 
     def manager_keys(self, host: str) -> dict[str, Any]:
-        """Return repmgrd's timing and switches, and the options of ``conninfo`` that detect a lost server."""
+        """Return the ``repmgr`` section: repmgrd's timing, its failover options, and the timeouts in ``conninfo``."""
         nodes = list(self._nodes.values())
         node = self._nodes.get(host, nodes[0])
         options = {name: value for name, value in node.connection.items() if name in CONNECTION_MAXIMA}
@@ -59,7 +63,7 @@ class DeployedRepmgr(DeployedCluster):
         }
 
     def database_editors(self) -> list[DeployedEditor]:
-        """Add the editor of repmgr.conf."""
+        """Return the editor of repmgr.conf, followed by the standard editors."""
         return [_RepmgrConfEditor(self.deployment.repmgr_nodes), *super().database_editors()]
 
 
@@ -71,7 +75,7 @@ class _RepmgrConfEditor(DeployedEditor, RepmgrEditor):
         self.files = [node.settings.root.file for node in nodes]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Set the settings on every node, and on the witness."""
+        """Yield the edits that apply the changed settings to the repmgr.conf of every node, including the witness."""
         for node in self._nodes:
             for name, value in common_settings(change).items():
                 yield node[name].file, node[name].set_to(value)

@@ -31,14 +31,18 @@ def replication_mode(spec: ClusterSpec) -> pg.ReplicationMode:
 
 
 class RepmgrFailures(pg.FailureCatalog):
-    """Adds the partitions in which a standby may promote itself while the primary is healthy."""
+    """The failures to test on repmgr, including partitions in which a standby may replace a healthy primary."""
 
     def unseen_loop_s(self) -> float:
         """Return how often repmgrd checks the primary."""
         return settings.timing(self.spec)["monitor_interval_secs"]
 
     def _supports(self, name: str) -> bool:
-        """After a sequence of losses, the simulated operator would decide which node starts as the primary."""
+        """Return whether the named failure is tested on repmgr.
+
+        Sequences of node losses are not added, because the simulated operator, not repmgr, would decide which
+        node starts as the primary.
+        """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
     def _cuts_standby_link(self) -> bool:
@@ -82,9 +86,10 @@ class RepmgrFailures(pg.FailureCatalog):
         yield from super().untested()
 
     def power_off(self) -> FailureMode:
-        """Return the primary's power failure.
+        """Return the failure in which the primary loses power.
 
-        With ``rejoin_delay``, the old primary boots as a primary, so the drill pins clients to it.
+        If ``rejoin_delay`` is set, the old primary boots as a primary again, so the drill pins clients to it
+        to detect a split brain.
         """
         if not (delay_s := settings.rejoin_delay_s(self.spec)):
             return super().power_off()
@@ -98,7 +103,7 @@ class RepmgrFailures(pg.FailureCatalog):
 
 
 class RepmgrRemedies(pg.RemedyCatalog):
-    """Adds remedies that use repmgrd's fencing, primary visibility consensus and reconnection settings."""
+    """The remedies for repmgr, which add fencing, primary visibility consensus and reconnection settings."""
 
     def for_lost_writes(self) -> Iterator[Remedy]:
         """Yield the standard remedies, preceded by those that stop a standby from replacing a healthy primary."""
@@ -111,7 +116,11 @@ class RepmgrRemedies(pg.RemedyCatalog):
         yield from super().for_two_writers()
 
     def for_no_failover(self) -> Iterator[Remedy]:
-        """Yield automatic failover, a ping as the health check, connection timeouts and the standard remedies."""
+        """Yield the remedies for a failover that did not happen.
+
+        Depending on the cause, these are automatic failover, more reconnection attempts, a ping as the health
+        check, and connection timeouts. The standard remedies follow.
+        """
         if REPMGR.of(self.spec).get("failover") == "manual":
             yield Remedy(
                 {"repmgr.failover": "automatic"},
@@ -137,7 +146,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
             )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield visibility consensus, a witness, the standard remedies, and enough retries to outlast the fault."""
+        """Yield the remedies for an unnecessary failover: consensus, a witness, the standard ones, and more retries."""
         yield from self._no_lone_promotion()
         yield from super().for_needless_failover()
         _, attempts, pause_s = settings.timing(self.spec).values()
@@ -147,21 +156,23 @@ class RepmgrRemedies(pg.RemedyCatalog):
             yield Remedy({"repmgr.reconnect_attempts": wanted}, f"A failover takes {longer_s} s longer.")
 
     def sync_on(self) -> Remedy:
-        """Return synchronous replication, which repmgr never suspends."""
+        """Return the remedy that enables synchronous replication. repmgr never falls back to asynchronous commits."""
         stop = "when no standby is available"
         if self.mode.standbys == 1:
             stop = "while either node is down, because only one of them is a standby"
         return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. Writes stop {stop}.")
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield a fence that stops a primary once it has lost all its standbys, before one of them is promoted.
+        """Yield a remedy that makes a primary stop itself after it loses all standbys, before a standby is promoted.
 
-        With only two nodes there is none, because the loss of the standby would stop the primary.
+        Yield nothing for two nodes without a witness, because the loss of the only standby would stop the
+        primary.
         """
         has_one_standby = self.mode.standbys == 1
         if has_one_standby and not settings.witnesses(self.spec):
             return
-        if self.hits("stop_all_start_all"):  # a primary that starts without its standbys sees none disconnect
+        # fencing cannot help: a primary that starts without standbys never sees one disconnect
+        if self.hits("stop_all_start_all"):
             return
         _, attempts, pause_s = settings.timing(self.spec).values()
         third_s = max(1, int(min((attempts - 1) * pause_s / 3, (self.symptom.rto_s or math.inf) / 8)))
@@ -183,7 +194,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield reconnection settings that fit within the RTO."""
+        """Yield remedies that shorten repmgrd's reconnection attempts, so that a failover fits within the RTO."""
         yield from self._connect_timeout()
         if (target_s := self.target_s()) is None:
             return
@@ -221,7 +232,10 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return pg.text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
 
     def _enough_attempts(self) -> dict[str, int]:
-        """Return the change without which consensus cancels the failover of a crashed primary, or {}."""
+        """Return a higher ``reconnect_attempts`` setting if visibility consensus needs it, or else {}.
+
+        With too few attempts, the consensus check cancels the failover of a crashed primary.
+        """
         look_s, attempts, pause_s = settings.timing(self.spec).values()
         needed = attempts_for_consensus(look_s, pause_s)
         return {"repmgr.reconnect_attempts": needed} if attempts < needed else {}

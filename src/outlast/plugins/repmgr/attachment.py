@@ -25,7 +25,10 @@ _ROLES: Final = "SELECT node_name, type, priority, location FROM repmgr.nodes WH
 
 
 class RepmgrAttachment(ManagerAttachment):
-    """Reads the nodes from repmgr's database. It offers no switchover, which requires repmgr's command line."""
+    """Attaches to a repmgr cluster by reading its nodes from repmgr's database.
+
+    Switchovers are not supported, because they require repmgr's command-line tool.
+    """
 
     name = "repmgr"
 

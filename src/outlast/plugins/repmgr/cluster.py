@@ -62,7 +62,7 @@ class RepmgrCluster(pg.OperableServers):
         )
 
     def node_files(self, node: sdk.NodeSpec, host: sdk.Host) -> Mapping[str, bytes]:
-        """Return the passwords, repmgr.conf and the server's parameters."""
+        """Return the files for a node's host, by path: the password file, repmgr.conf and the server's parameters."""
         return {**super().node_files(node, host), **settings.files(self.spec, node)}
 
     # status
@@ -88,7 +88,7 @@ class RepmgrCluster(pg.OperableServers):
         return sdk.ClusterView(not missing, primary, tuple(nodes), missing, paused)
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return, for each standby that repmgrd would not promote, the reason."""
+        """Return the standbys that repmgrd would not promote, each mapped to the reason."""
         statuses, primary = await self._statuses(), await self.primary()
         reasons = {}
         for node in self.spec.nodes:
@@ -208,7 +208,8 @@ class RepmgrCluster(pg.OperableServers):
     async def operate(self, say: sdk.Progress) -> None:
         """Run the simulated operator until cancelled.
 
-        It rejoins each former primary once ``rejoin_delay`` has passed and the node can reach the cluster.
+        The operator rejoins each former primary as a standby, once ``rejoin_delay`` has passed and the node
+        can reach the cluster.
         """
         noticed_s: dict[str, float] = {}
         while True:
@@ -269,7 +270,7 @@ class RepmgrCluster(pg.OperableServers):
     # leadership
 
     async def switchover(self, target: str | None) -> str:
-        """Switch over with the steps of ``repmgr standby switchover``. That command itself would need SSH."""
+        """Perform the steps of ``repmgr standby switchover``. That command is not used, because it needs SSH."""
         view = await self.view()
         if view.primary is None:
             raise sdk.ClusterError(
@@ -298,7 +299,8 @@ class RepmgrCluster(pg.OperableServers):
         async with self._paused():
             with sdk.accepted():
                 if view.primary is not None:
-                    await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
+                    # a fast shutdown sends all remaining WAL to the standbys
+                    await self.stop_node(view.primary)
                 try:
                     await self.member(target).run("standby", "promote")
                     await asyncio.gather(*(self._follow(node, target) for node in view.nodes))

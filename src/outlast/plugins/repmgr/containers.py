@@ -23,7 +23,7 @@ BITNAMI_VARIABLES: Final = {
     "REPMGR_DEGRADED_MONITORING_TIMEOUT": ("degraded_monitoring_timeout", 5),
     "REPMGR_MASTER_RESPONSE_TIMEOUT": ("async_query_timeout", 20),
 }
-"""Maps each variable to its repmgr.conf setting and the image's default."""
+"""Maps each environment variable of Bitnami's image to its repmgr.conf setting and the image's default value."""
 
 _FENCING: Final = (
     "child_nodes_check_interval",
@@ -32,7 +32,7 @@ _FENCING: Final = (
 )
 _PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
 _HINTED: Final = 4
-"""The weight of weak evidence: a variable that a client may also have, such as repmgr's password."""
+"""The score for a container whose only sign of repmgr is a variable that a client may also have, such as a password."""
 
 _CONNECT_TIMEOUT_S: Final = 5
 _DEFAULT: Final = "the Bitnami image's default"
@@ -40,14 +40,15 @@ _YES: Final = ("yes", "true", "1")
 
 
 class RepmgrContainers:
-    """The reader for images that run repmgrd."""
+    """Imports containers that run repmgrd."""
 
     starts = r"repmgrd|(?<=postgresql-repmgr/)run\.sh"
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
         """Classify the container as the witness or as a node, or return None if it shows no sign of repmgr.
 
-        A node's cluster is named after the first container to which its partner variables link it.
+        Nodes that refer to each other in variables such as ``REPMGR_PARTNER_NODES`` form one cluster, which
+        is named after the first of those containers.
         """
         variable = next(
             (
@@ -118,10 +119,10 @@ class RepmgrContainers:
 
 
 def _first_partner(container: Container, project: Sequence[Container]) -> str:
-    """Return the name of the first container in this one's group, or "" if the project has no partner variables.
+    """Return the name of the first container in the same group as ``container``.
 
-    A group consists of the containers that name each other, directly or indirectly, in ``_PARTNERS``
-    variables.
+    A group consists of the containers that name each other, directly or indirectly, in variables that match
+    ``_PARTNERS``. Return "" if no such variable in the project names a container.
     """
     named = {
         container: " ".join(value for key, value in container.env.items() if _PARTNERS.search(key))
@@ -156,7 +157,7 @@ def _take_configuration(draft: pg.Draft, container: Container, node: pg.DraftNod
     except ConfigError:
         if "$" not in source.text and "{{" not in source.text:
             raise
-        return False  # a template, filled in at run time
+        return False  # the file is a template that is filled in at run time
     return True
 
 

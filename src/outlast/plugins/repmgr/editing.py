@@ -17,7 +17,8 @@ _RESTART: Final = pg.untested(
     "While the primary is up, restart repmgrd on one node at a time. Check first that PostgreSQL does not run inside "
     "repmgrd's service, or it stops too. If its unit is named repmgrd, run: systemctl restart repmgrd"
 )
-# repmgrd connects to other nodes with the conninfo in the table repmgr.nodes, not with the one in their files.
+# A changed conninfo must be registered again, because repmgrd connects to other nodes with the conninfo in
+# the table repmgr.nodes, not with the conninfo in their files.
 _REGISTER: Final = pg.untested(
     "Store the new conninfo: run repmgr primary register --force on the primary, repmgr standby register --force on "
     "each standby, and repmgr witness register --force -h PRIMARY on a witness."
@@ -33,7 +34,8 @@ def _stated_paths(change: pg.SettingsChange) -> dict[str, dict[str, str]]:
     paths = {}
     with change.snapshot.active():
         for file in list(change.snapshot.names.values()):
-            with suppress(ConfigError):  # a script or a Compose file can contain such lines too
+            # a script or a Compose file can look like a repmgr.conf but fail to parse
+            with suppress(ConfigError):
                 if RepmgrImporter().fits(source := Source.read(file)):
                     lines = pg.read_conf(source, pg.Draft(pg.ThisMachine())).values()
                     paths[file] = {
@@ -62,7 +64,7 @@ def _fence_steps(change: pg.SettingsChange) -> Iterator[str]:
 
 
 class RepmgrEditor(pg.ConfigEditor):
-    """The editor of repmgr.conf."""
+    """Applies a change of settings to the user's repmgr.conf files."""
 
     formats = ("repmgr",)
     is_always_strict = True
@@ -100,7 +102,7 @@ class RepmgrEditor(pg.ConfigEditor):
 
 
 class BitnamiRepmgrEditor(pg.ConfigEditor):
-    """The editor of a Compose project of Bitnami's postgresql-repmgr."""
+    """Applies a change of settings to a Compose project that uses Bitnami's postgresql-repmgr image."""
 
     formats = ("compose",)
 

@@ -33,7 +33,7 @@ _FENCING: Final = {
     "repmgrChildNodesConnectedMinCount": ("child_nodes_connected_min_count", 1),
     "repmgrChildNodesDisconnectTimeout": ("child_nodes_disconnect_timeout", 30),
 }
-"""Like ``_TIMING``, maps each of the chart's keys to its repmgr.conf setting and the chart's default."""
+"""Maps each of the chart's fencing keys to its repmgr.conf setting and the chart's default value."""
 
 
 def _matches(values: Values, chart: str) -> bool:

@@ -1,4 +1,4 @@
-"""repmgr.conf: one node, its priority and location, and the settings of its repmgrd.
+"""Imports a repmgr.conf file, which defines one node, its priority and location, and its repmgrd settings.
 
 Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and configuration".
 """
@@ -28,7 +28,11 @@ _PLAIN_COMMAND: Final = (r"([\w./-]*/)?repmgr(OPTION)* {}(OPTION)*").replace(
     r""" ((-f ?|--config-file[= ])["']?[\w./-]+["']?|--log-to-file|-v|--verbose|(-L|--log-level)[= ]\w+"""
     r"|--upstream-node-id[= ]%n)",
 )
-"""The command that the lab runs too: nothing is chained to it, and its options only name files and logging."""
+"""Matches a promote or follow command that is equivalent to the lab's command. ``{}`` stands for the action.
+
+Such a command runs only repmgr, with options only for the configuration file, logging and the upstream node
+id.
+"""
 _ADDRESSING: Final = (
     "host",
     "hostaddr",
@@ -62,17 +66,22 @@ class RepmgrImporter:
     rank = 45
 
     def fits(self, source: Source) -> bool:
-        """It has a connection string, and a node's number or name."""
+        """Return whether the file looks like a repmgr.conf: it sets ``conninfo``, and ``node_id`` or ``node_name``."""
         names = set(re.findall(r"^[ \t]*(\w+)[ \t]*=", source.text, re.MULTILINE))
         return "conninfo" in names and bool(names & {"node_id", "node_name"})
 
     def read(self, source: Source, draft: pg.Draft) -> None:
-        """Take the node, or the witness, and its settings."""
+        """Add the file's node or witness, and its settings, to the draft."""
         take_repmgr_conf(draft, source, None)
 
 
 def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None) -> None:
-    """Take a repmgr.conf. ``node`` is the node that it belongs to, or None to go by the file."""
+    """Import a repmgr.conf into the draft.
+
+    Args:
+        node: The node that the file belongs to. If it is None, the file's ``node_name`` and ``conninfo``
+            identify the node.
+    """
     lines = pg.read_conf(source, draft)
     named = lines.get("node_name") or lines.get("conninfo")
     if named is None and node is None:
@@ -117,7 +126,7 @@ def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None)
 
 
 def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record what the lab sets although the file does not."""
+    """Record a difference for each setting that the file omits but the lab sets."""
     for name, command in _USUAL_COMMANDS.items():
         if name not in lines:
             draft.differ(at, f"{name} is not set", f"the lab uses repmgr {command}")
@@ -131,7 +140,7 @@ def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> N
 def _check_identity(
     draft: pg.Draft, lines: Mapping[str, Assignment], options: Mapping[str, str], at: At
 ) -> None:
-    """Record what would keep the other nodes from registering or reaching this one."""
+    """Record the settings that could prevent this node from registering, or other nodes from reaching it."""
     host, user = options.get("host") or options.get("hostaddr", ""), options.get("user")
     if host.startswith("/") or pg.machine_of(host) == "localhost":
         draft.differ(
@@ -171,7 +180,11 @@ def _take_node(draft: pg.Draft, node: pg.DraftNode, lines: Mapping[str, Assignme
 
 
 def _take_failover(draft: pg.Draft, node: pg.DraftNode, line: Assignment | None, at: At) -> None:
-    """Take the failover mode. A lab has one for all nodes, so a manual node among automatic ones gets priority 0."""
+    """Import the node's ``failover`` mode.
+
+    A lab uses the same mode on all nodes. If the files mix both modes, the lab uses automatic failover and
+    gives the manual nodes priority 0.
+    """
     mode = line.value.lower() if line else "manual"
     at = line.at if line else at
     if mode not in ("automatic", "manual"):
@@ -205,7 +218,8 @@ def _take_connection(draft: pg.Draft, options: Mapping[str, str], at: At) -> Non
     kept = " ".join(f"{name}={options[name]}" for name in settings.CONNECTION_MAXIMA if name in options)
     if kept:
         draft.take(at, ("repmgr", "conninfo"), kept)
-    # Any value replaces the lab's own timeouts, and this one changes nothing else.
+    # Keep the lab from adding connection timeouts that the user's file lacks. Any conninfo value replaces the
+    # lab's timeouts, and keepalives=1 is libpq's default, so it has no other effect.
     draft.default(("repmgr", "conninfo"), "keepalives=1", "libpq's default")
     draft.expect_same(at, ("repmgr", "login"), [options.get(name) for name in ("user", "dbname", "password")])
     for name in sorted(options.keys() - {*settings.CONNECTION_MAXIMA, *_ADDRESSING}):

@@ -18,12 +18,12 @@ DAEMON_LOG: Final = "log/repmgrd.log"
 COMMAND_LOG: Final = "log/repmgr.log"
 START_TIMEOUT_S: Final = 60.0
 COMMAND_TIMEOUT_S: Final = 300.0
-"""Long enough to clone any database that a lab holds."""
+"""The timeout of a repmgr command, in seconds. It is long enough to clone the database of a lab."""
 
 
 @dataclass(frozen=True, slots=True)
 class RepmgrMember:
-    """A server that repmgr manages. If a command fails, the method raises ClusterError with its output."""
+    """A server that repmgr manages. Its methods raise ClusterError, with the output, if a command fails."""
 
     server: pg.PostgresServer
 
@@ -33,7 +33,11 @@ class RepmgrMember:
         return self.server.host.folder / FENCED
 
     def locked(self) -> AbstractAsyncContextManager[None]:
-        """Return the lock for starting or rebuilding this member, which a heal and the operator may do at once."""
+        """Return the lock that guards starting or rebuilding this member.
+
+        The lock is needed because the healing of a fault and the simulated operator may both do that at the
+        same time.
+        """
         host = self.server.host
         return exclusive_lock(
             host.folder / "rebuild.lock", COMMAND_TIMEOUT_S, f"{host.name} is being rebuilt"
@@ -77,7 +81,8 @@ class RepmgrMember:
             return "the process is still running" if await self.daemon_pids() else ""
 
         if pids := await self.daemon_pids():
-            await self.server.host.signal(signal.SIGKILL, pids=pids)  # on SIGTERM it waits for its primary
+            # SIGKILL, because after SIGTERM repmgrd may keep waiting for its primary
+            await self.server.host.signal(signal.SIGKILL, pids=pids)
             await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to exit")
         if await self.server.pids():
             await self.server.stop(START_TIMEOUT_S, mode)
@@ -85,7 +90,7 @@ class RepmgrMember:
     async def rejoin(self, primary: str) -> bool:
         """Make this member a standby of the server at the address ``primary``.
 
-        Try a rewind first, and clone if that fails. Return whether it was cloned.
+        Try pg_rewind first, and clone the primary if that fails. Return True if the member had to be cloned.
         """
         await self.stop("immediate")  # a fast shutdown would acknowledge unreplicated commits
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
@@ -112,7 +117,8 @@ class RepmgrMember:
             registered = await self.server.ask(primary, query, START_TIMEOUT_S, database=DATABASE)
             return "" if registered == conninfo(primary) else "it is not registered as the primary"
 
-        with contextlib.suppress(ClusterError):  # if repmgr missed the promotion, the rejoin reports that
+        # ignore a timeout: if the promotion was never recorded, the rejoin reports the error
+        with contextlib.suppress(ClusterError):
             await wait_for(unmet, ELECTION_S, f"{primary} to be registered as the primary")
 
     async def clone(self, primary: str) -> None:

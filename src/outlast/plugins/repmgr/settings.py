@@ -24,7 +24,10 @@ Member = NodeSpec | ServiceSpec
 USER: Final = "repmgr"
 DATABASE: Final = "repmgr"
 HOME: Final = "/run/node"
-"""A link to the host's directory. repmgr passes paths to a shell, and the real path may contain any character."""
+"""A symlink to the host's directory.
+
+It is used instead of the real path, which may contain any character, because repmgr passes paths to a shell.
+"""
 CONF: Final = "repmgr.conf"
 SERVER_CONF: Final = "server.conf"
 """The file with a server's parameters. It is outside the data directory, which rewinds and clones overwrite."""
@@ -32,11 +35,14 @@ FENCED: Final = "fenced"
 """The file that marks a former primary which is stopped until it can rejoin."""
 
 CONNECT_TIMEOUT_S: Final = 2
-"""repmgr's own default for a conninfo that has no ``connect_timeout``."""
+"""The connection timeout, in seconds, that repmgr applies if a conninfo has no ``connect_timeout``."""
 CONNECTION_OPTIONS: Final = (
     f"connect_timeout={CONNECT_TIMEOUT_S} keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
 )
-"""Without these options, a repmgrd whose primary vanishes during a query blocks until the kernel's TCP timeout."""
+"""The default timeout options in each node's conninfo.
+
+Without them, if the primary vanishes during a query, repmgrd blocks until the kernel's TCP timeout.
+"""
 CONNECTION_MAXIMA: Final = {
     "connect_timeout": 86_400,
     "keepalives": 1,
@@ -99,7 +105,11 @@ _CHOICES: Final = {
 
 
 def find(version: int | None, origin: pg.Origin = None) -> pg.PostgresInstall:
-    """Return the newest PostgreSQL that has repmgr, of a major version if one is given. Raises UnavailableError."""
+    """Return the newest PostgreSQL installation that has repmgr. Raises UnavailableError if there is none.
+
+    Args:
+        version: The required major version, or None for any.
+    """
     for install in pg.installed(origin):
         if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
             return install
@@ -136,7 +146,7 @@ def illegal(spec: ClusterSpec) -> str | None:
 def _illegal_conninfo(spec: ClusterSpec) -> str | None:
     try:
         options = connection_options(spec)
-    except ProgrammingError:  # its message may quote a password
+    except ProgrammingError:  # do not show psycopg's message, which may quote a password
         return 'repmgr.conninfo must contain libpq options, such as "connect_timeout=2 keepalives_idle=5"'
     for name, value in options.items():
         if name not in CONNECTION_MAXIMA:
@@ -156,7 +166,7 @@ def witnesses(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
 
 
 def node_id(spec: ClusterSpec, member: Member) -> int:
-    """Return a member's node id. It is the host part of its address, so it is stable when other nodes leave."""
+    """Return a member's node id: the host part of its IP address, which does not change when other nodes leave."""
     return int(IPv4Address(member.address)) - int(IPv4Network(spec.subnet).network_address)
 
 
@@ -194,7 +204,7 @@ def rejoin_delay_s(spec: ClusterSpec) -> int:
 
 
 def fence_delay_s(spec: ClusterSpec) -> int:
-    """Return how long repmgrd may take to run its fence once too few standbys are connected, or 0 without a fence."""
+    """Return the longest delay between losing too many standbys and repmgrd's fencing command, or 0 if none is set."""
     values = _effective(spec)
     if not values["child_nodes_disconnect_command"]:
         return 0
@@ -207,11 +217,15 @@ def _effective(spec: ClusterSpec) -> dict[str, Any]:
 
 
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
-    """Return the settings as repmgr.conf text. Raises UnavailableError if the fence needs a missing installation."""
+    """Return the effective settings, with their values formatted for repmgr.conf.
+
+    Raises UnavailableError if the built-in fencing command is selected and repmgr is not installed, because
+    that command needs the path of pg_ctl.
+    """
     values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
         command = fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
-        # The marker file only lets the simulated operator find the node that it must rejoin.
+        # The marker file is not part of the fencing. It shows the simulated operator which node to rejoin.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
         name: pg.text(value) for name, value in values.items() if name not in ("rejoin_delay", "conninfo")

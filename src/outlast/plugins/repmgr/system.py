@@ -57,7 +57,10 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
         return self.illegal(spec)
 
     def server_build(self, spec: sdk.ClusterSpec) -> str:
-        """Return the name of the build that selects the server. A repmgr build is part of a PostgreSQL installation."""
+        """Return the key in ``bin`` that selects the PostgreSQL server.
+
+        A ``repmgr`` entry takes precedence, because a repmgr build is part of a PostgreSQL installation.
+        """
         return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
     def ports(self, spec: sdk.ClusterSpec) -> Mapping[str, int]:

@@ -1,4 +1,4 @@
-"""The traits of repmgr."""
+"""The properties of the repmgr system that Outlast can look up without loading the system's code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The timeout of repmgr that ``outlast tune`` varies, and how long a stall it tolerates."""
+"""Defines which repmgr setting ``outlast tune`` varies, and how long a primary may stall without a failover."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from outlast.sdk import ClusterSpec, Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return the longest stall that is always tolerated and the longest that may be, in seconds.
+    """Return two stall durations in seconds: below the first there is no failover, and above the second there is.
 
     To cause a failover, a stall must outlast a ping and every reconnection attempt, each of which waits for
     ``connect_timeout``.

@@ -1,1 +1,1 @@
-"""The rules of a review for repmgr."""
+"""The rules with which ``outlast review`` checks a repmgr configuration."""

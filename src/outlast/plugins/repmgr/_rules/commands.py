@@ -1,4 +1,4 @@
-"""Rules for the commands that repmgr runs."""
+"""Review rules for the commands in repmgr.conf, such as ``promote_command`` and ``follow_command``."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _FOLLOW: Final = "follow_command='repmgr standby follow --upstream-node-id=%n'"
 
 
 def _automatic(deployment: Deployment, key: str) -> list[FileSetting]:
-    """Return a command of each primary or standby whose repmgrd takes part in a failover."""
+    """Return the setting ``key`` of every data node that has ``failover=automatic``."""
     return [node[key] for node in deployment.repmgr_nodes if node.is_automatic and not node.is_witness]
 
 
@@ -25,7 +25,7 @@ def _is_single(command: str) -> bool:
 
 
 def _runs(command: str, action: str) -> bool:
-    """Return whether a command has one of repmgr's actions for a standby. repmgr ignores their case."""
+    """Return whether a command contains ``standby ACTION``. The match is case-insensitive, as in repmgr."""
     return re.search(rf"(?i)\bstandby\s+{action}\b", command) is not None
 
 
@@ -49,7 +49,7 @@ def _is_idle(command: str) -> bool:
     ),
 )
 def check_promote_is_set(deployment: Deployment) -> Iterator[Problem]:
-    """Even a witness needs the command."""
+    """Report a node with automatic failover and no ``promote_command``. repmgrd requires it even on a witness."""
     for node in deployment.repmgr_nodes:
         if node.is_automatic and not node["promote_command"].text:
             yield Problem(node["promote_command"])
@@ -66,7 +66,7 @@ def check_promote_is_set(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="repmgr", files="repmgr2.conf", bad="follow_command=''", good=_FOLLOW),
 )
 def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
-    """Even a witness needs the command."""
+    """Report a node with automatic failover and no ``follow_command``. repmgrd requires it even on a witness."""
     for node in deployment.repmgr_nodes:
         if node.is_automatic and not node["follow_command"].text:
             yield Problem(node["follow_command"])
@@ -88,7 +88,7 @@ def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_promote_acts(deployment: Deployment) -> Iterator[Problem]:
-    """A node that cannot win an election may have a dummy command."""
+    """Report a ``promote_command`` that does nothing. A node that cannot win an election may have a dummy command."""
     for node in deployment.repmgr_nodes:
         if node.may_lead and _is_idle(node["promote_command"].text):
             yield Problem(node["promote_command"])
@@ -107,7 +107,7 @@ def check_promote_acts(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_follow_acts(deployment: Deployment) -> Iterator[Problem]:
-    """A standby must be pointed to the new primary."""
+    """Report a ``follow_command`` that does nothing, so that the standby would not follow a new primary."""
     for command in _automatic(deployment, "follow_command"):
         if _is_idle(command.text):
             yield Problem(command)
@@ -126,7 +126,7 @@ def check_follow_acts(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_follow_does_not_promote(deployment: Deployment) -> Iterator[Problem]:
-    """The losers of an election run this command."""
+    """Report a ``follow_command`` that promotes the node. The standbys that lose an election run this command."""
     for command in _automatic(deployment, "follow_command"):
         if _is_single(command.text) and _runs(command.text, "promote") and not _is_idle(command.text):
             yield Problem(command)
@@ -149,7 +149,11 @@ def check_follow_does_not_promote(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_promote_uses_repmgr(deployment: Deployment) -> Iterator[Problem]:
-    """Only repmgr standby promote updates repmgr's records. A script may run that."""
+    """Report a ``promote_command`` that calls pg_ctl, pg_promote() or ``standby follow`` directly.
+
+    Only ``repmgr standby promote`` records the new primary in repmgr's tables. A script is not reported,
+    because it may run that command.
+    """
     for command in _automatic(deployment, "promote_command"):
         bypasses = re.search(r"\b(pg_ctl(cluster)?\s|pg_promote\s*\()", command.text)
         if _is_single(command.text) and (bypasses or _runs(command.text, "follow")):
@@ -170,7 +174,10 @@ def check_promote_uses_repmgr(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_follow_target(deployment: Deployment) -> Iterator[Problem]:
-    """Without the option, repmgr looks for a primary itself."""
+    """Report a ``standby follow`` command that lacks ``%n``, repmgrd's placeholder for the new primary's id.
+
+    Without ``--upstream-node-id``, repmgr searches for a primary itself and may find the old one.
+    """
     for command in _automatic(deployment, "follow_command"):
         if _runs(command.text, "follow") and "%n" not in command.text:
             yield Problem(command)
@@ -192,7 +199,7 @@ def check_follow_target(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_validation(deployment: Deployment) -> Iterator[Problem]:
-    """The winner of an election is promoted only if the command succeeds."""
+    """Report a ``failover_validation_command`` that always fails, which prevents the node's promotion."""
     for node in deployment.repmgr_nodes:
         command = node["failover_validation_command"]
         if node.may_lead and re.fullmatch(r"(\S*/)?false|exit +[1-9]\d?", command.text.strip()):
@@ -215,7 +222,7 @@ def check_validation(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_sudo(deployment: Deployment) -> Iterator[Problem]:
-    """Only root may control the system's services."""
+    """Report a command that runs systemctl without sudo. Normally only root may control system services."""
     for node in deployment.repmgr_nodes:
         for key, command in node.settings.entries.items():
             call = next(invocations(command.text), None) if key.endswith("_command") else None

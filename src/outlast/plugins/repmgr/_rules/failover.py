@@ -1,4 +1,4 @@
-"""Rules for whether and when repmgrd fails over, and for what becomes of the old primary."""
+"""Review rules for whether and when repmgrd fails over, and for what happens to the old primary."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MODES: Final = ("automatic", "manual")
 _SLOW_S: Final = 60
 _PROMOTES: Final = re.compile(r"(?m)^[^#\n]*(?:\b(?:standby|pg_ctl\w*)\b.*\bpromote\b|\bpg_promote\b)")
 _OTHER_MANAGERS: Final = re.compile(r"pacemaker|corosync|pg_?auto_?(ctl|failover)|stolon|edb-efm")
-"""The names of the files of failover managers that the review does not read."""
+"""Matches the file paths of other failover managers, whose configuration the review cannot parse."""
 _SAFEGUARDS_SINCE: Final = "4.4"
 """The first release with primary_visibility_consensus and child_nodes_disconnect_command."""
 _FENCE: Final = "child_nodes_disconnect_command='/usr/local/bin/stop-postgres'"
@@ -43,23 +43,23 @@ def _automatic_nodes(deployment: Deployment) -> list[RepmgrNode]:
 
 
 def _nodes_with_safeguards(deployment: Deployment) -> list[RepmgrNode]:
-    """Return the nodes with automatic failover, except those whose repmgr is known to be too old for safeguards."""
+    """Return the nodes with automatic failover, except those whose repmgr is known to predate ``_SAFEGUARDS_SINCE``."""
     nodes = _automatic_nodes(deployment)
     return [node for node in nodes if not (node.version and is_older(node.version, _SAFEGUARDS_SINCE))]
 
 
 def _member_count(deployment: Deployment) -> int:
-    """Return how many servers the cluster has at least, including a witness."""
+    """Return a lower bound on the number of servers in the cluster, including a witness."""
     return max(len(deployment.repmgr_nodes), deployment.node_count)
 
 
 def _reconnection_s(node: RepmgrNode) -> int:
-    """Return the least time for which a standby tries to reach its primary. No pause follows the last attempt."""
+    """Return the minimum time for which a standby retries its primary. There is no pause after the last attempt."""
     return (node.number("reconnect_attempts") - 1) * node.number("reconnect_interval")
 
 
 def _spare_child(deployment: Deployment, node: RepmgrNode) -> str:
-    """Return what else a fence needs, so that the loss of one standby does not stop the primary."""
+    """Return extra text for the fencing advice: the settings that let the primary survive the loss of one standby."""
     children = _member_count(deployment) - 1
     also = ""
     if node.required_children(children) >= children:
@@ -68,7 +68,7 @@ def _spare_child(deployment: Deployment, node: RepmgrNode) -> str:
         return also
     if any(other.is_witness for other in deployment.repmgr_nodes):
         return f"{also}, and {_COUNT_WITNESS} to true"
-    # No setting marks a witness, so the review may have missed one.
+    # repmgr.conf does not mark a node as a witness, so the cluster may have a witness that the review missed.
     return f"{also}. If one of the three nodes is a witness, also turn on {_COUNT_WITNESS}"
 
 
@@ -77,34 +77,39 @@ def _candidate_count(deployment: Deployment) -> int:
 
 
 def _notify_scripts(deployment: Deployment) -> list[ScriptCall]:
-    """Return the scripts that keepalived runs when its host takes the virtual address."""
+    """Return the scripts that keepalived runs when its host takes over the virtual IP address."""
     calls = (call for call in deployment.script_calls if call.at.kind == "keepalived")
     return [call for call in calls if call.at.key in ("notify", "notify_master")]
 
 
 def _another_promotes(deployment: Deployment) -> bool:
-    """Return whether the files leave the failover to Patroni, to Pgpool-II or to a script of keepalived."""
+    """Return whether Patroni, Pgpool-II or a keepalived script is configured to perform the failover."""
     if deployment.configured("patroni") or any(pgpool.has_failover_command for pgpool in deployment.pgpools):
         return True
     return any(call.script and _PROMOTES.search(call.script.text) for call in _notify_scripts(deployment))
 
 
 def _another_may_promote(deployment: Deployment) -> bool:
-    """Return whether there is a script or a manager that the review cannot read."""
+    """Return whether an unreadable keepalived script or an unsupported cluster manager might perform the failover."""
     if any(call.script is None for call in _notify_scripts(deployment)):
         return True
     return any(_OTHER_MANAGERS.search(path) for host in deployment.stack.hosts for path in host.files)
 
 
 def _barred(deployment: Deployment) -> Iterator[Problem]:
-    """Yield the setting that keeps each node from being promoted. repmgrd must not compete with another manager."""
+    """Yield a problem for each node that can never be promoted, located at the setting that prevents it.
+
+    Yield nothing if another program performs the failover, because repmgrd must not compete with that
+    program.
+    """
     if _another_promotes(deployment):
         return
     is_only_manager = not _another_may_promote(deployment)
     for node in _data_nodes(deployment):
         if not node.may_lead and node.value("failover") in _MODES:
             at, value = (node["priority"], 100) if node.is_automatic else (node["failover"], "automatic")
-            # Without its commands, the node is meant for manual failover, and its repmgrd would not start.
+            # A node without promote_command and follow_command is meant for manual failover. Offer no fix for
+            # it, because its repmgrd would not start with failover=automatic.
             has_commands = bool(node["promote_command"].text and node["follow_command"].text)
             is_mistake = has_commands and is_only_manager
             fix = at.set_to(value) if is_mistake else None
@@ -113,14 +118,14 @@ def _barred(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_CANDIDATE
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
-    """A failover needs a node that can be promoted besides the primary."""
+    """Report the nodes that cannot be promoted, if fewer than two nodes can be primary, which rules out a failover."""
     if _candidate_count(deployment) < 2:
         yield from _barred(deployment)
 
 
 @NEVER_PROMOTED
 def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
-    """A node with manual failover or without priority is never promoted."""
+    """Report the nodes with manual failover or priority 0, if enough other nodes remain for a failover."""
     if _candidate_count(deployment) >= 2:
         yield from _barred(deployment)
 
@@ -138,7 +143,7 @@ def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_failover_value(deployment: Deployment) -> Iterator[Problem]:
-    """The comparison is case-sensitive."""
+    """Report a ``failover`` value other than ``automatic`` or ``manual``. repmgr compares it case-sensitively."""
     for node in deployment.repmgr_nodes:
         mode = node["failover"]
         is_literal = re.fullmatch(r"[A-Za-z0-9]*|[a-z][-a-z_ ]+", mode.text)
@@ -160,7 +165,7 @@ def check_failover_value(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_attempts(deployment: Deployment) -> Iterator[Problem]:
-    """One attempt follows the failed check without a pause."""
+    """Report ``reconnect_attempts`` of 1 or less. The first attempt follows the failed check without any pause."""
     for node in _automatic_nodes(deployment):
         if node.number("reconnect_attempts") <= 1:
             yield Problem(node["reconnect_attempts"])
@@ -180,7 +185,11 @@ def check_attempts(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_reconnection_time(deployment: Deployment) -> Iterator[Problem]:
-    """The attempts should not take longer than they do by default. The larger of the two settings is reported."""
+    """Report reconnection attempts that take longer in total than repmgr's default of 60 s.
+
+    The problem is located at ``reconnect_attempts`` or ``reconnect_interval``, whichever is set to the larger
+    value.
+    """
     for node in _data_nodes(deployment):
         seconds = node.number("reconnect_attempts") * node.number("reconnect_interval")
         if seconds > _SLOW_S:
@@ -206,7 +215,10 @@ def check_reconnection_time(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_consensus(deployment: Deployment) -> Iterator[Problem]:
-    """A lone standby has nobody to ask."""
+    """Report a node with ``primary_visibility_consensus`` off.
+
+    A two-node cluster is exempt, because its standby has no other node to ask.
+    """
     if _has_two_nodes(deployment):
         return
     for node in _nodes_with_safeguards(deployment):
@@ -240,7 +252,7 @@ def check_consensus(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_two_nodes(deployment: Deployment) -> Iterator[Problem]:
-    """A lone standby cannot tell a dead primary from a broken network."""
+    """Report automatic failover with only two nodes. The standby cannot tell a dead primary from a network failure."""
     if _has_two_nodes(deployment):
         yield from (Problem(node["failover"]) for node in deployment.repmgr_nodes if node.may_lead)
 
@@ -260,7 +272,10 @@ def check_two_nodes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_location(deployment: Deployment) -> Iterator[Problem]:
-    """A standby is promoted only if it sees a node in the primary's location."""
+    """Report a promotable node that is the only node in its ``location``.
+
+    repmgrd promotes a standby only if that standby can reach a node in the failed primary's location.
+    """
     if not _has_all_nodes(deployment):
         return
     locations = [node.value("location") for node in deployment.repmgr_nodes]
@@ -285,7 +300,7 @@ def check_location(deployment: Deployment) -> Iterator[Problem]:
         "wait_s": "12",
         "check_s": "5",
         "sender_s": "12",
-    },  # for repmgr's default timeouts
+    },  # these values are computed from repmgr's default timeouts
     rollout="Then reload PostgreSQL, restart repmgrd, and check that its process is new.",
     source="repmgr's repmgrd-physical.c, execute_child_nodes_disconnect_command",
     example=RuleExample(
@@ -294,14 +309,19 @@ def check_location(deployment: Deployment) -> Iterator[Problem]:
     is_trade_off=True,
 )
 def check_fencing(deployment: Deployment) -> Iterator[Problem]:
-    """Fencing is safe only with a third node. With two, the loss of the standby would stop the primary."""
+    """Report a node without a ``child_nodes_disconnect_command``, which fences an isolated primary.
+
+    Clusters with fewer than three members are exempt, because there the loss of the standby would stop the
+    primary.
+    """
     if _member_count(deployment) < 3:
         return
     nodes = _nodes_with_safeguards(deployment)
     for node in nodes:
         if node["child_nodes_disconnect_command"].text:
             continue
-        # The primary must drop its standbys, notice that and wait, all before the quickest standby gives up.
+        # Three delays must pass before the fastest standby stops retrying: wal_sender_timeout, the check
+        # interval and the disconnect timeout. So give each a quarter of that standby's retry time.
         wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
         times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
         yield Problem(
@@ -330,7 +350,7 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_fencing_threshold(deployment: Deployment) -> Iterator[Problem]:
-    """The primary must be able to lose one of the children that it counts."""
+    """Report a fencing command that runs as soon as a single standby disconnects from the primary."""
     if not _has_all_nodes(deployment):
         return
     standbys, others = len(_data_nodes(deployment)) - 1, deployment.node_count - 1
@@ -369,7 +389,10 @@ def check_fencing_threshold(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_keepalives(deployment: Deployment) -> Iterator[Problem]:
-    """The kernel's default notices a dead peer after two hours."""
+    """Report a ``conninfo`` without TCP keepalive settings, unless the host's kernel is tuned instead.
+
+    With its default settings, the kernel takes two hours to notice a dead peer.
+    """
     for service, node in zip(deployment.configured("repmgrd"), deployment.repmgr_nodes, strict=True):
         kernel = service.host.kernel_settings()
         is_tuned = "keepalives_idle" in node.connection or "net.ipv4.tcp_keepalive_time" in kernel

@@ -1,4 +1,4 @@
-"""Rules for how repmgr's nodes identify and reach each other, and for what repmgr needs from PostgreSQL."""
+"""Review rules for how repmgr's nodes identify and reach each other, and for what repmgr needs from PostgreSQL."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _LITTLE_WAL_MB: Final = 100
 
 
 def _with_parameters(deployment: Deployment) -> Iterator[tuple[RepmgrNode, FileSettings]]:
-    """Yield each primary or standby whose PostgreSQL is among the files, with its parameters."""
+    """Yield each data node whose PostgreSQL configuration is among the reviewed files, with those parameters."""
     for node in deployment.repmgr_nodes:
         if not node.is_witness and (server := deployment.plain_servers.get(node.settings.host)):
             yield node, server.parameters
@@ -47,27 +47,31 @@ def _with_parameters(deployment: Deployment) -> Iterator[tuple[RepmgrNode, FileS
 
 @SYNTAX
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr 5 has PostgreSQL's strict scanner, and PostgreSQL 12 needs that release. repmgr 4 was lenient."""
+    """Report syntax errors in repmgr.conf, unless repmgr is known to be older than version 5.
+
+    repmgr 4 was lenient, but repmgr 5 uses PostgreSQL's strict parser. PostgreSQL 12 and later require repmgr
+    5.
+    """
     for service, node in zip(deployment.configured("repmgrd"), deployment.repmgr_nodes, strict=True):
         if node.version and is_older(node.version, "5"):
             continue
         for at, reason in syntax_errors(service.host, "repmgr", service.config):
             if at:
                 yield Problem(at, {"reason": f"{reason} (since repmgr 5)"}, is_certain=node.is_since_5)
-            else:  # such as an unclosed quote, which is a mistake in any release
+            else:  # an error such as an unclosed quote, which is a mistake in any repmgr release
                 yield Problem(at, {"reason": reason})
 
 
 @MISSPELT_KEY
 def check_spelling(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr only logs a key that it does not know."""
+    """Report misspellings of important settings. repmgr logs an unknown setting and otherwise ignores it."""
     for node in deployment.repmgr_nodes:
         yield from misspelt(node.settings, _VITAL_KEYS)
 
 
 @DUPLICATE_IDENTITY
 def check_identities(deployment: Deployment) -> Iterator[Problem]:
-    """Each node needs its own ID and name."""
+    """Report a ``node_id`` or ``node_name`` that more than one node uses."""
     for key in ("node_id", "node_name"):
         yield from repeated(node[key] for node in deployment.repmgr_nodes)
 
@@ -89,7 +93,7 @@ def check_identities(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_addresses(deployment: Deployment) -> Iterator[Problem]:
-    """The other nodes reach a node by its conninfo."""
+    """Report nodes whose ``conninfo`` has the same host and port. Other nodes use ``conninfo`` to reach a node."""
     endpoints = []
     for node in deployment.repmgr_nodes:
         host = deployment.addresses.machine(node.login["host"])
@@ -114,7 +118,7 @@ def check_addresses(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_remote_conninfo(deployment: Deployment) -> Iterator[Problem]:
-    """Without a host, libpq uses the Unix socket."""
+    """Report a ``conninfo`` with localhost, a socket directory, or no host, in which case libpq uses a Unix socket."""
     for node in deployment.repmgr_nodes:
         host = node.connection.get("hostaddr") or node.login["host"]
         lacks_host = not host and bool(node.connection) and "service" not in node.connection
@@ -138,10 +142,10 @@ def check_remote_conninfo(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_connect_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """The standbys ping the primary with its conninfo."""
+    """Report a ``conninfo`` without ``connect_timeout``. Standbys ping the primary with the primary's ``conninfo``."""
     for node in deployment.repmgr_nodes:
         if not node["conninfo"].text or "connect_timeout" in node.misspelt_keywords.values():
-            continue  # other rules report these
+            continue  # other rules report a missing conninfo or a misspelt keyword
         if node.is_automatic and not node.is_witness and node.connect_timeout_s is None:
             yield Problem(node["conninfo"])
 
@@ -163,7 +167,7 @@ def check_connect_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
-    """Both files must mean the same directory."""
+    """Report a ``data_directory`` that differs between repmgr.conf and the PostgreSQL configuration."""
     for node, parameters in _with_parameters(deployment):
         own, servers = node["data_directory"], parameters["data_directory"]
         if own and servers and posixpath.normpath(own.text) != posixpath.normpath(servers.text):
@@ -189,7 +193,11 @@ def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_library(deployment: Deployment) -> Iterator[Problem]:
-    """A cluster that fails over by hand may run no repmgrd."""
+    """Report a server whose ``shared_preload_libraries`` lacks repmgr.
+
+    The problem is uncertain for a node that is never promoted automatically, because that node may not run
+    repmgrd.
+    """
     for node, parameters in _with_parameters(deployment):
         libraries = parameters["shared_preload_libraries"]
         if not re.search(r"\brepmgr(_funcs)?\b", libraries.text):
@@ -216,7 +224,7 @@ def check_library(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_slots_exist(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr creates a slot on the upstream node for each standby."""
+    """Report ``max_replication_slots = 0`` with ``use_replication_slots`` on. repmgr needs a slot for each standby."""
     for node, parameters in _with_parameters(deployment):
         slots = parameters["max_replication_slots"]
         if node.is_on("use_replication_slots") and slots.text == "0":
@@ -237,7 +245,11 @@ def check_slots_exist(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_wal_is_kept(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr copies the restore_command in its own file to each standby that it sets up."""
+    """Report a node that has a small ``wal_keep_size``, no replication slots and no ``restore_command``.
+
+    A ``restore_command`` in repmgr.conf also counts, because repmgr copies it to each standby that it sets
+    up.
+    """
     for node, parameters in _with_parameters(deployment):
         has_archive = node["restore_command"].text or parameters["restore_command"].text
         has_slot = node["use_replication_slots"].is_on or parameters["primary_slot_name"].text

@@ -1,4 +1,4 @@
-"""Rules for the settings that make repmgr refuse its file. A setting that Outlast does not know is not judged."""
+"""Review rules for settings that make repmgr reject repmgr.conf. Settings that Outlast does not know are skipped."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.plugins._deployment.services import HostService
 
 _REFUSED: Final = "repmgr refuses the file, so repmgrd does not start."
 _VARIABLE: Final = re.compile(r"[A-Z][A-Z0-9_]+")
-"""A value such as NODE_ID, which a script may replace."""
+"""Matches a placeholder value such as NODE_ID, which a script may replace before repmgr reads the file."""
 
 
 def _since_release_4(deployment: Deployment) -> Iterator[tuple[HostService, RepmgrNode]]:
@@ -27,7 +27,7 @@ def _since_release_4(deployment: Deployment) -> Iterator[tuple[HostService, Repm
 
 
 def _lacks(node: RepmgrNode, key: str) -> bool:
-    """repmgr takes an empty text for a missing one, but an empty integer for 0."""
+    """Return whether repmgr treats a setting as missing. An empty string is missing, but an empty integer means 0."""
     return not node[key] if key in LEAST else not node[key].text
 
 
@@ -47,7 +47,11 @@ def _lacks(node: RepmgrNode, key: str) -> bool:
     ),
 )
 def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
-    """A script may complete a file that has placeholders, or that lacks several of the settings."""
+    """Report required settings that are missing from repmgr.conf.
+
+    The problem is uncertain if the file looks like a template that a script completes: it has placeholders,
+    or it lacks several required settings and the repmgr version is unknown.
+    """
     for service, node in _since_release_4(deployment):
         if not is_whole(service.host, "repmgr", service.config):
             continue
@@ -75,7 +79,11 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_values(deployment: Deployment) -> Iterator[Problem]:
-    """repmgr refuses a line even if a later one overrides it. Release 4 took 0 for more of its integers."""
+    """Report values that repmgr rejects. It rejects an invalid line even if a later line overrides the setting.
+
+    A value of 0 is uncertain unless the release is known to be 5 or later, because repmgr 4 accepted 0 for
+    more settings.
+    """
     for service, node in _since_release_4(deployment):
         for at in literal_assignments(service.host, "repmgr", service.config):
             if expected := objection(at.key, at.text):
@@ -97,7 +105,11 @@ def check_values(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_limits(deployment: Deployment) -> Iterator[Problem]:
-    """A default counts like a stated value. Each pair has the least distance between its two."""
+    """Report pairs of limits that are in the wrong order. A limit that is not set has its default value.
+
+    Each entry of ``pairs`` holds the lower setting, the upper setting, and the minimum difference between
+    them.
+    """
     pairs = (
         ("node_rejoin_timeout", "standby_reconnect_timeout", 0),
         ("archive_ready_warning", "archive_ready_critical", 1),
@@ -127,7 +139,10 @@ def check_limits(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_keywords(deployment: Deployment) -> Iterator[Problem]:
-    """A word that is unlike all known keywords may be that of a newer libpq."""
+    """Report ``conninfo`` keywords that look like misspellings of libpq keywords.
+
+    A keyword that resembles no known keyword is not reported, because a newer libpq may support it.
+    """
     for node in deployment.repmgr_nodes:
         at = node["conninfo"]
         for wrong, right in node.misspelt_keywords.items():
