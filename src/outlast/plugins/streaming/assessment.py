@@ -13,14 +13,18 @@ from outlast.systems.assessment import FailureMode
 
 
 class StreamingFailures(FailureCatalog):
-    """The standard failures. Their recovery times are those of the simulated operator."""
+    """The failures to test on a cluster without a manager. Recovery times depend on the simulated operator."""
 
     def _supports(self, name: str) -> bool:
-        """Whether exhausted connections cause a failover is up to the real operator, not the simulated one."""
+        """Return whether the named failure is tested.
+
+        Exhausted connections are not tested, because only a real operator can decide whether they justify a
+        failover.
+        """
         return name != "connections-exhausted" and super()._supports(name)
 
     def failures(self) -> Iterator[FailureMode]:
-        """Yield the failures. Every recovery is the simulated operator's, so the verdict assumes one."""
+        """Yield the standard failures, each marked as assuming that an operator performs the recovery."""
         return (replace(failure, assumes=SIMULATED_OPERATOR) for failure in super().failures())
 
     def untested(self) -> Iterator[UntestedItem]:
@@ -34,7 +38,7 @@ class StreamingFailures(FailureCatalog):
 
 
 class StreamingRemedies(RemedyCatalog):
-    """The remedies that consist of PostgreSQL's own settings."""
+    """The remedies for a cluster without a manager, which change only PostgreSQL's settings."""
 
     def advice(self) -> str:
         """Return the general advice. If there is none and failover is slow or absent, recommend a cluster manager."""

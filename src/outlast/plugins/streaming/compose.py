@@ -62,7 +62,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
 
 
 def _synchronous(spec: ClusterSpec) -> dict[str, str]:
-    """Return the ``synchronous_standby_names`` that all servers share, or nothing if replication is asynchronous.
+    """Return the ``synchronous_standby_names`` setting that all servers share, or {} if replication is asynchronous.
 
     The list includes the initial primary, because it may become a standby.
     """

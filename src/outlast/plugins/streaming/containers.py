@@ -34,10 +34,10 @@ class _Link(NamedTuple):
     """Evidence that a server is a standby.
 
     Attributes:
-        upstream: The server that it follows, or None if that is not known.
-        at: Where the evidence is.
-        is_guess: Whether only its name shows it.
-        proxy: The container through which it reaches that server.
+        upstream: The server that the standby replicates from, or None if that is not known.
+        at: The location of the evidence in the user's files.
+        is_guess: Whether the container's name is the only evidence.
+        proxy: The container through which the standby reaches ``upstream``, if any.
     """
 
     upstream: Container | None
@@ -47,7 +47,7 @@ class _Link(NamedTuple):
 
 
 class StreamingContainers:
-    """The reader for the official image, Bitnami's, and images built on them."""
+    """Imports containers of the official PostgreSQL image, Bitnami's image, and images that are built on them."""
 
     starts = (
         r"postgres|postmaster|pg_ctl(?:cluster)?\b[^;&\n]*\b(?:re)?start|service[ \t]+postgresql[ \t]+start"
@@ -126,10 +126,10 @@ class StreamingContainers:
 
 
 def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication: bool) -> None:
-    """Assume that there is no cluster manager, or record that the manager is unknown.
+    """Record in the draft either that the cluster has no manager, or that its manager is unknown.
 
-    It is unknown if a server refers to etcd, Consul or ZooKeeper, or if the containers show no replication
-    and a Dockerfile that was not found may install a manager.
+    The manager is unknown if a server refers to etcd, Consul or ZooKeeper. It is also unknown if the
+    containers show no replication and a missing Dockerfile may install a manager.
     """
     stores = [store for kind in ("etcd", "consul", "zookeeper") for store in cluster.others.get(kind, ())]
     for container in cluster.nodes:
@@ -148,7 +148,10 @@ def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication:
 
 
 def _link(container: Container, project: Sequence[Container]) -> _Link | None:
-    """Return the evidence that a container is a physical standby, or None. A proxy is followed to its primary."""
+    """Return the evidence that a container is a physical standby, or None.
+
+    If the standby connects to a proxy, try to resolve the proxy to the primary behind it.
+    """
     link = _direct_link(container, project)
     if link is None or (proxy := link.upstream) is None or _is_server(proxy):
         return link
@@ -171,9 +174,10 @@ def _possible_hosts(copy: re.Match[str]) -> str:
 
 
 def _inline_copy(container: Container, others: Sequence[Container]) -> _Link | None:
-    """Return the link of a standby that is named like a primary, or None.
+    """Return evidence that a container is a standby although it is named like a primary, or None.
 
-    Its own command must clone a server that is in its ``depends_on`` and that does not clone another itself.
+    The evidence is a command in the container's Compose file that clones a server in its ``depends_on``. That
+    server must have no cloning command itself.
     """
     waits_for = [other for other in others if other.name in as_mapping(container.service.get("depends_on"))]
     if not waits_for:
@@ -242,7 +246,7 @@ def _direct_link(container: Container, project: Sequence[Container]) -> _Link | 
 
 
 def _first_server_named(container: Container, project: Sequence[Container]) -> Container | None:
-    """Return the first server that the container's arguments or host variables name. It is the likely primary."""
+    """Return the likely primary: the first server that the container's arguments or host variables name."""
     words = [word for part in container.own_command for word in part.text.split()]
     words += [value for key, value in container.env.items() if "HOST" in key and key != "HOSTNAME"]
     servers = [other for other in project if other.keeps_data]

@@ -4,12 +4,13 @@ The steps are:
 
 1. Fence the old primary, or shut it down cleanly in a switchover.
 2. Choose a standby.
-3. Write it to the leadership record.
-4. Promote it.
-5. Point the other standbys at it.
+3. Write the chosen standby to the leadership record.
+4. Promote the chosen standby.
+5. Point the other standbys at the new primary.
 6. Bring the old primary back as a standby.
 
-Each step starts only after the previous one has completed, so two nodes are never writable at the same time.
+Each step starts only after the previous step has completed, so these functions never make two nodes writable
+at the same time.
 """
 
 from __future__ import annotations
@@ -46,12 +47,12 @@ async def failover(
     """Fence the recorded primary, promote a standby, and return the new primary.
 
     Args:
-        target: The standby to promote. The default is the one with the highest priority, which first fetches
-            any WAL that it lacks from the most advanced standby. If that fails, the candidate with the most
-            WAL is promoted.
+        target: The standby to promote. By default, the standby with the highest priority fetches any missing
+            WAL from the most advanced standby, and is then promoted. If it cannot catch up, the candidate
+            with the most WAL is promoted instead.
         comes_back: Whether to restart the old primary as a standby at once, if its host is powered on.
-        seen: The record on which the caller based its decision. If the record has changed since, this
-            function only returns the current primary.
+        seen: The leadership record on which the caller based its decision. If the record has changed since
+            then, no failover happens and the current primary is returned.
 
     Raises:
         ClusterError: No standby is safe to promote. If that becomes clear only after fencing, the cluster is
@@ -66,10 +67,12 @@ async def failover(
         standbys = await _held(cluster, [name for name in _names(cluster) if name != record.primary])
         candidates = settings.candidates(cluster.spec, record.primary)
         caught_up = standbys if target else dict.fromkeys(standbys, Held(0, 0))
-        choose(caught_up, record.waits_for, list(candidates), target)  # refuse before fencing
+        # raises if no standby is safe to promote, before the primary is fenced
+        choose(caught_up, record.waits_for, list(candidates), target)
         with accepted():
             await fence(cluster, record.primary)
-            # Measure again: the old primary's last WAL has now arrived, and no more can follow.
+            # Read the standbys' positions again. The old primary is fenced, so they can receive no more WAL
+            # from it.
             standbys = await _held(cluster, list(standbys))
             if target is None and (behind := needs_catch_up(standbys, candidates)):
                 await _catch_up(cluster, *behind, standbys[behind[1]])
@@ -112,7 +115,7 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
         server = cluster.server_config(old).server
         await server.ask(
             "127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S
-        )  # shortens the shutdown checkpoint
+        )  # a checkpoint in advance shortens the shutdown checkpoint
         cluster.say(f"switchover: shutting down {old} cleanly")
         with accepted():
             await server.stop(standby_server.STOP_TIMEOUT_S)

@@ -80,9 +80,9 @@ def _take(walk: Walk, name: str) -> None:
 
 
 def _claim_other_managers(walk: Walk) -> None:
-    """Claim each cluster manager that has an enabled section in the values.
+    """Record Patroni, repmgr or Pgpool-II as the cluster manager if the values have an enabled section for it.
 
-    Bitnami's chart has no such section, so these values belong to a chart that only resembles it.
+    Bitnami's chart has no such sections, so values with one belong to another chart that resembles Bitnami's.
     """
     for manager in ("patroni", "repmgr", "pgpool"):
         section = walk.get_unseen(manager)
@@ -92,7 +92,7 @@ def _claim_other_managers(walk: Walk) -> None:
 
 
 def _take_nodes(walk: Walk, name: str) -> bool:
-    """Add the primary and its replicas. Return whether the chart replicates."""
+    """Add the primary and its replicas to the draft. Return whether the values enable replication."""
     architecture = walk.text("architecture")
     if architecture not in ("", "standalone", "replication"):
         raise walk.at("architecture").error(f"must be standalone or replication, got {shown(architecture)}")
@@ -121,7 +121,7 @@ def _take_nodes(walk: Walk, name: str) -> bool:
 
 
 def _take_sync(walk: Walk, *, is_replicated: bool) -> None:
-    """Import the synchronous replicas. The chart applies their number only if ``synchronousCommit`` is not off."""
+    """Import the number of synchronous replicas. The chart ignores it if ``synchronousCommit`` is off."""
     path = ("replication", "numSynchronousReplicas")
     count = whole_number(walk, *path)
     at = At(walk.at().file, None, "") if count is None else walk.at(*path)

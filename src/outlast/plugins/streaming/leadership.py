@@ -1,7 +1,8 @@
-"""The durable record of which node is the primary. Only the node that it names is started as a primary.
+"""The leadership record: a file that names the current primary, and so decides the role in which a node starts.
 
-The record is written after the old primary is fenced and before the new one is promoted. Therefore only the
-recorded node can accept writes, even if Outlast dies between the steps. A lock serializes the operators.
+In a failover, the record is written after the old primary is fenced and before the new primary is promoted.
+Therefore only the recorded node is started as a primary, even if Outlast dies between the steps. A file lock
+serializes the operations that change roles.
 """
 
 from __future__ import annotations
@@ -23,14 +24,15 @@ LOCK_TIMEOUT_S: Final = 120.0
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The current primary and its synchronous standbys.
+    """The leadership record, which names the current primary and its synchronous standbys.
 
     Attributes:
         primary: The only node that may accept writes.
-        term: Increases with each change of primary.
-        waits_for: The synchronous standbys. At least one of them has every acknowledged write. It is empty if
-            commits wait for no standby.
-        revision: Increases with each write of the record, and identifies the newer of two copies.
+        term: A counter that increases with each change of primary.
+        waits_for: The synchronous standbys. Each acknowledged write is on at least one of them. The tuple is
+            empty if commits wait for no standby.
+        revision: A counter that increases with each write of the record. It shows which of two copies is
+            newer.
     """
 
     primary: str
@@ -52,13 +54,13 @@ class Record:
 
 
 class Leadership:
-    """Stores the record of one cluster, with a copy in each of the given directories."""
+    """Stores a cluster's leadership record, with a copy in each of the given directories."""
 
     def __init__(self, *folders: Path) -> None:
         self._paths = [folder / FILE for folder in folders]
 
     def read(self) -> Record:
-        """Return the newest copy. Raises HostError when one cannot be read."""
+        """Return the newest copy of the record. Raises HostError if any copy cannot be read."""
         return max(map(_read, self._paths), key=lambda record: record.order)
 
     def write(self, record: Record) -> None:
@@ -67,13 +69,14 @@ class Leadership:
         self._put(replace(record, revision=last + 1))
 
     def adopt(self, record: Record) -> None:
-        """Store a copy from elsewhere if it is newer than the local one. Raises HostError if there is no local one."""
+        """Store ``record`` if it is newer than the local record. Raises HostError if there is no local record."""
         if record.order > self.read().order:
             self._put(record)
 
     def _put(self, record: Record) -> None:
         for path in self._paths:
-            own = path.with_suffix(f".{secrets.token_hex(4)}")  # unique, because adopt does not take the lock
+            # a unique temporary name, because ``adopt`` writes without the lock
+            own = path.with_suffix(f".{secrets.token_hex(4)}")
             write_atomic(own, json.dumps(asdict(record)), synced=True)
             own.replace(path)
 

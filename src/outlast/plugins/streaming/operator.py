@@ -1,12 +1,13 @@
-"""The simulated operator of a drill. It probes the cluster at a fixed interval and repairs what stays broken.
+"""The simulated operator of a drill. It probes the cluster at a fixed interval and repairs lasting failures.
 
 Plain streaming replication has no automatic failover, so a human must notice a dead primary and act. In a
-drill, this module plays that part. It probes and acts through each host's console, as if it had a management
-network, so network faults in the lab do not affect it. ``OperatorPace`` sets its reaction time.
+drill, this module stands in for that human. It probes and acts through each host's console, as if it had a
+management network, so network faults in the lab do not affect it. ``OperatorPace`` sets its reaction time.
 
-It fails over when several consecutive probes show that the primary accepts no writes, or that standbys are
-running but none is streaming. It also keeps the list of synchronous standbys equal to those that are
-streaming, and restarts a stopped server as a standby once its host can reach the primary.
+The operator fails over when several consecutive probes show that the primary accepts no writes, or that
+standbys are running but none is streaming. It also removes standbys that stop streaming from the synchronous
+standbys and adds them back later, and it restarts a stopped server as a standby once that server's host can
+reach the primary.
 """
 
 from __future__ import annotations
@@ -52,7 +53,8 @@ class Operator:
 
     async def _look(self) -> None:
         cluster = self._cluster
-        # Wait for a switchover to end. Its primary accepts no writes and then has no standby, but has not failed.
+        # Wait for any switchover to end. During a switchover, the primary stops accepting writes and loses
+        # its standbys, which must not be mistaken for a failure.
         async with cluster.leadership.held():
             pass
         view, record = await cluster.view(), cluster.leadership.read()
@@ -94,10 +96,11 @@ class Operator:
             raise
 
     async def _keep_list(self, view: ClusterView, record: Record) -> None:
-        """Set the synchronous standbys to those that are streaming.
+        """Set the synchronous standbys to the standbys that are streaming.
 
-        A standby is dropped after ``bad_looks`` consecutive probes in which it was not streaming. If none is
-        left, commits stop waiting with ``sync: on``, and block with ``strict`` and ``quorum``.
+        A standby is dropped after ``bad_looks`` consecutive probes in which it was not streaming. If no
+        standby is left, ``sync: on`` falls back to asynchronous commits, whereas ``strict`` and ``quorum``
+        block commits.
         """
         cluster = self._cluster
         if cluster.spec.sync == "off" or not operator_log.allows(cluster.lab.folder, "sync_standbys"):
@@ -142,7 +145,7 @@ class Operator:
             if stopped and not operator_log.allows(folder, "start", node):
                 return
             if not server.is_standby and not operator_log.allows(folder, "rejoin", node):
-                return  # it would start as a second primary
+                return  # without the rejoin action, the node would start as a second primary
             with operator_log.recording(folder, "start", node) as steps:
                 await cluster.bring_back(node)
                 if stopped and await server.pids():

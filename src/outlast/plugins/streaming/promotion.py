@@ -16,10 +16,10 @@ from outlast.plugins.postgres.servers._sync import synchronous_standby_names as 
 HELD_TIMELINE: Final = (
     "(SELECT max(('x' || left(name, 8))::bit(32)::int) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$')"
 )
-"""SQL for the newest timeline of which a server has WAL.
+"""An SQL expression for the newest timeline for which a server has WAL.
 
 It reads the names of the WAL files, because a standby that has lost its primary has no WAL receiver to query,
-and its control file shows the previous timeline until the next restartpoint.
+and the standby's control file shows the previous timeline until the next restartpoint.
 """
 
 
@@ -40,10 +40,10 @@ def choose(
         held: The WAL position of each standby that responded.
         waits_for: The synchronous standbys, one of which has every acknowledged write. All of them must have
             responded, and the chosen standby must have as much WAL as the most advanced of them.
-        candidates: The standbys that may be chosen automatically. The earlier one wins a tie.
+        candidates: The standbys that may be chosen automatically. In a tie, the first in this list is chosen.
 
     Raises:
-        ClusterError: No choice is safe.
+        ClusterError: No standby is safe to promote.
     """
     unheard = [name for name in waits_for if name not in held]
     if unheard:
@@ -71,7 +71,9 @@ def choose(
 
 
 def needs_catch_up(held: Mapping[str, Held], priorities: Mapping[str, int]) -> tuple[str, str] | None:
-    """Return the highest-priority candidate and the standby from which it must fetch WAL, or None if it lacks none.
+    """Return the highest-priority candidate and the standby from which it must fetch missing WAL.
+
+    Return None if there is no candidate, or if that candidate already has the most WAL.
 
     Source: pg_auto_failover's ``fast_forward`` state.
 

@@ -1,4 +1,4 @@
-"""Status and operations for servers that stream from a recorded primary.
+"""Status and operations for servers that stream from the primary named in the leadership record.
 
 Plain streaming replication and Pgpool-II share this code. They differ in what triggers a change of primary.
 An operation that starts a server or changes its role holds the leadership lock and follows the leadership
@@ -43,7 +43,7 @@ _DROP_SLOT: Final = (
 
 
 class ReplicationCluster(OperableServers):
-    """PostgreSQL nodes that stream from the recorded primary. Subclasses implement failover and switchover.
+    """The base of clusters whose primary is named in a leadership record. Subclasses add failover and switchover.
 
     Args:
         folders: The directories that each hold a copy of the leadership record.
@@ -85,7 +85,7 @@ class ReplicationCluster(OperableServers):
             file.write(f"{timestamp()} {message}\n")
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return, for each standby that the operator would not promote, the reason."""
+        """Return the standbys that the operator would not promote, each mapped to the reason."""
         view = await self.view()
         reasons = {}
         for node in view.nodes:
@@ -114,12 +114,12 @@ class ReplicationCluster(OperableServers):
                 await server.start(START_TIMEOUT_S)
 
     async def start_node(self, node: str) -> None:
-        """Start a node's server in its recorded role."""
+        """Start a node's server in the role that the leadership record gives it."""
         async with self.leadership.held():
             await self.bring_back(node)
 
     async def bring_back(self, node: str) -> None:
-        """Resume a node that Outlast itself has decided to bring back.
+        """Start a node as ``resume`` does, but respect the drill's restrictions on operator actions.
 
         Anything beyond starting the server counts as the operator action ``rejoin``. If the drill disables
         that action, the server starts with its files unchanged, even if that makes it a second primary.
@@ -141,7 +141,7 @@ class ReplicationCluster(OperableServers):
 
             def report(message: str) -> None:
                 self.say(message)
-                # A stopped standby that streams as soon as it is started needed no help.
+                # Record no rejoin step for a stopped standby that only had to be started in order to stream.
                 if runs or message != standby_server.streams_from(node, self.address(primary)):
                     if not steps:
                         steps.append(f"reconfigured it to follow {primary}")
@@ -156,7 +156,9 @@ class ReplicationCluster(OperableServers):
             await server.stop(standby_server.STOP_TIMEOUT_S)
 
     async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
-        """Start a node in its recorded role, unless it is in maintenance. The caller must hold the leadership lock.
+        """Start a node in the role that the leadership record gives it, unless the node is in maintenance.
+
+        The caller must hold the leadership lock.
 
         Args:
             say: Receives the steps of a rejoin. By default, they go to the operator's log.
@@ -171,7 +173,8 @@ class ReplicationCluster(OperableServers):
                 self.say(f"started {node} as the primary (term {record.term})")
                 await standby_server.configure(self.server_config(node, record.waits_for), None)
                 await config.server.start(START_TIMEOUT_S)
-            if config.server.is_standby:  # the process that recorded it died before promoting it
+            # finish a failover that was interrupted after the record was written
+            if config.server.is_standby:
                 await config.server.promote(START_TIMEOUT_S)
             return
         if runs and config.server.is_standby and await self._streams(node, record.primary):
@@ -194,8 +197,9 @@ class ReplicationCluster(OperableServers):
     async def set_waits_for(self, wanted: Sequence[str]) -> None:
         """Set the primary's synchronous standbys to ``wanted``. The caller must hold the leadership lock.
 
-        The record must always include every standby that the primary waits for. A name is therefore added to
-        the record before it is added to the setting, and removed from the record afterwards.
+        The leadership record must always include every standby that the primary waits for. A standby is
+        therefore added to the record before it is added to ``synchronous_standby_names``, and is removed from
+        the record only after it is removed from that setting.
 
         Raises:
             ClusterError: The primary does not apply the setting.
@@ -230,7 +234,7 @@ class ReplicationCluster(OperableServers):
                 leads = node.name == record.primary
                 config = self.server_config(node.name, record.waits_for if leads else None)
                 if not self.lab.hosts[node.name].is_on or not await config.server.pids():
-                    continue  # its configuration is written when it starts
+                    continue  # a stopped server gets its configuration when it is started
                 await standby_server.configure(config, None if leads else self.address(record.primary))
                 await config.server.reload()
 
@@ -242,7 +246,7 @@ class ReplicationCluster(OperableServers):
         await self.wait_until_streaming(node)
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Create a host, clone the primary to it, and start it as a standby, which is synchronous if it is eligible."""
+        """Create a host, clone the primary to it, and start it as a standby. Make it synchronous if it is eligible."""
         await self.join_host(node)
         primary = self.leadership.read().primary
         await standby_server.reseed(self.server_config(node.name), self.address(primary), self.say)

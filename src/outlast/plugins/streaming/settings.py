@@ -15,7 +15,7 @@ from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.systems.base import OutageModel
 
 MARGIN_S: Final = 5.0
-"""The time allowed for fencing, promotion and client reconnection, in addition to the detection time."""
+"""The seconds allowed for fencing, promotion and client reconnection, in addition to the detection time."""
 
 
 @dataclass(frozen=True, slots=True)

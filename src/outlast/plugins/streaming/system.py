@@ -41,7 +41,7 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
     compose = on_demand(".compose:EXPORT")
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the programs' own defaults, including those of the replication timeouts, which a lab shortens."""
+        """Return PostgreSQL's defaults, including its replication timeouts, for which a lab uses shorter values."""
         defaults = super().program_defaults()
         for name in ("wal_sender_timeout", "wal_receiver_timeout"):
             defaults["postgresql", "parameters", name] = ("60s", "PostgreSQL's default")
