@@ -1,4 +1,8 @@
-"""Advice for a program: lines of prose, code on indented lines, and an empty line between two causes."""
+"""Formats the advice that a report gives for the user's program.
+
+Advice is plain text. Indented lines are code, other lines are prose, and a blank line before prose starts the
+advice for another cause.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ _BETWEEN_CAUSES: Final = re.compile(r"\n\n(?=\S)")
 
 
 def advice_parts(advice: str) -> Iterator[tuple[bool, str]]:
-    """Yield whether each part is code, and its text. Code loses its indent, so that it can be pasted."""
+    """Split advice into ``(is_code, text)`` pairs. Code is dedented, so that it can be pasted."""
     for index, part in enumerate(_CODE.split(advice)):
         if index % 2:
             yield True, textwrap.dedent(part)
@@ -21,13 +25,13 @@ def advice_parts(advice: str) -> Iterator[tuple[bool, str]]:
 
 
 def pasteable(advice: str) -> str:
-    """Return advice as plain text, in which empty lines set the code apart."""
+    """Return advice as plain text, with the code dedented and surrounded by blank lines."""
     lines = (f"\n{text}\n" if is_code else text for is_code, text in advice_parts(advice))
     return "\n".join(lines)
 
 
 def without_repeats(advice_of_findings: Iterable[str]) -> Iterator[str]:
-    """Yield each finding's advice, with a reference in place of what an earlier finding has given."""
+    """Yield each finding's advice. A part that an earlier finding already shows is replaced by a reference to it."""
     first_given: dict[str, int] = {}
     for number, advice in enumerate(advice_of_findings, 1):
         texts = []

@@ -20,8 +20,8 @@ class ConnectionCounts(Documented):
     """Counts of the connection probe's attempts.
 
     Attributes:
-        refused: The attempts whose login or write returned an error.
-        unanswered: The attempts that were abandoned while they waited for a response.
+        refused: The number of attempts whose login or write returned an error.
+        unanswered: The number of attempts that were abandoned while they waited for a response.
         error: The most frequent error among the refused attempts.
     """
 
@@ -41,12 +41,16 @@ class ConnectionCounts(Documented):
 
 
 def is_about_connections(check: Mapping[str, Any]) -> bool:
-    """Return whether a check in a run's JSON has the downtime of new connections as its value."""
+    """Return whether the value of a check in a run's JSON is the downtime of new connections."""
     return any(piece["details"].get(NEW_CONNECTIONS) for piece in check.get("evidence", ())[:1])
 
 
 def downtime_s(report: Mapping[str, Any]) -> float | None:
-    """Return the downtime that was checked against the limit in a run's JSON: the workload's or new connections'."""
+    """Return the downtime that was checked against the limit, from a run's JSON.
+
+    This is the downtime of new connections if the check used that, and otherwise the downtime of the
+    workload.
+    """
     key = "connect_outage_s" if any(map(is_about_connections, report["checks"])) else "outage_s"
     seconds: float | None = report.get(key)
     return seconds

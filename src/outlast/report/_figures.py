@@ -1,4 +1,4 @@
-"""How all reports read and label the figures of a run."""
+"""Helpers and labels that all reports use for a run's measurements."""
 
 from __future__ import annotations
 
@@ -13,5 +13,5 @@ AVAILABILITY_OF: Final = "of the application's operations from 0 s on succeeded 
 
 
 def as_number(value: JSON) -> Number | None:
-    """Return a stored value if it is a number, or None. A bool is not a number."""
+    """Return a stored value if it is an int or a float. Return None for anything else, including a bool."""
     return value if isinstance(value, int | float) and not isinstance(value, bool) else None

@@ -16,7 +16,7 @@ _BRIEF_MAX: Final = 10
 
 
 def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: bool = False) -> None:
-    """Add the differences to a terminal report.
+    """Add the differences between the lab and the user's files to a terminal report.
 
     Args:
         brief: Whether to omit the harmless differences and truncate a long list.
@@ -36,7 +36,7 @@ def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: 
 
 
 def junit_properties(differences: Sequence[LabDifference]) -> dict[str, str]:
-    """Return a property for each difference."""
+    """Return a JUnit property for each difference between the lab and the user's files."""
     return {
         f"{name}.{number}": line
         for name, decisive in (("difference", True), ("harmless_difference", False))
@@ -49,8 +49,8 @@ def run_entries(
 ) -> list[dict[str, JSON]] | None:
     """Return the ``differences`` field of a run's JSON.
 
-    It combines the differences from imported files with those from the programs' defaults. Every entry has
-    the fields of both kinds.
+    The field lists how the lab differed from the imported files, and how it differed from the programs'
+    defaults. So that all entries have the same shape, each has the keys of both kinds of difference.
     """
     entries = [
         difference.to_document()
@@ -73,5 +73,5 @@ def run_entries(
 
 
 def lab_differences_in(entries: Iterable[Mapping[str, JSON]]) -> tuple[LabDifference, ...]:
-    """Return the differences from the user's files among those that ``run_entries`` gave."""
+    """Parse the entries that ``run_entries`` produced, and return only the differences from the user's files."""
     return tuple(LabDifference.from_document(entry) for entry in entries if entry["program"] == "import")

@@ -26,7 +26,7 @@ _UNCHECKED_LOCK: Final = (
 
 @dataclass(frozen=True, slots=True)
 class ProgramReport(Documented):
-    """The field ``program`` of docs/reference/json.md."""
+    """The results of the user's own program in a run. docs/reference/json.md describes them under ``program``."""
 
     committed: int | None
     lost: int | None
@@ -72,7 +72,7 @@ class ProgramReport(Documented):
 
     @property
     def notes(self) -> list[tuple[str, str]]:
-        """Notes that qualify the figures, as (label, text) pairs."""
+        """Additional lines for the report, such as what was not checked, as (label, text) pairs."""
         notes = [("HTTP", f"{counted.request}: {counted.text}") for counted in self.http]
         if self.unchecked:
             notes.append(("Not checked", joined(self.unchecked)))
@@ -89,7 +89,7 @@ class ProgramReport(Documented):
 
 
 def unobserved_failures(program: ProgramReport | None) -> str:
-    """Return what to print in place of the counts of operations if the failed ones were not observed, or ""."""
+    """Return the text that replaces the operation counts if Outlast could not see failed operations, or else ""."""
     if program is None or program.failures_observed:
         return ""
     commits = (

@@ -1,4 +1,4 @@
-"""The review of the user's files, for a terminal and for the other reports."""
+"""Formats the configuration review of the user's files, for a terminal and for the other reports."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _STYLES: Final = {"error": "bold red", "warning": "yellow", "note": "dim"}
 
 
 def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
-    """Merge identical review items, and map each one to a list of its locations."""
+    """Merge the review items that differ only in their location. Map each item to its comma-separated locations."""
     places: dict[ReviewItem, list[str]] = {}
     for item in review:
         place = f"{item.file}:{item.line}" if item.line else item.file
@@ -29,7 +29,7 @@ def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
 
 
 def first_place(places: str) -> str:
-    """Shorten a list of locations from ``merged`` to its first one and a count."""
+    """Shorten a list of locations from ``merged``, for example to "a.yml:3 and 2 other places"."""
     first, *others = places.split(", ")
     return f"{first} and {plural(len(others), 'other place')}" if others else first
 
@@ -52,7 +52,7 @@ def add_review(out: Lines, review: Sequence[ReviewItem], *, heading: str = _HEAD
         out.prose(sentence(item.consequence), lead=(" " * 8, ""))
         correction, _, command = item.correction.partition("\n")
         out.prose(correction if command else sentence(correction), lead=("   Fix  ", "dim"))
-        if command:  # wrapping would break it
+        if command:  # print the command unwrapped, so that it can be pasted
             out.line((" " * 8, ""), (command.strip(), ""))
         out.prose(sentence(item.cost), lead=("   Cost ", "dim"))
     if trade_offs := {item: places for item, places in shown.items() if item.is_trade_off}:
@@ -63,7 +63,7 @@ def add_review(out: Lines, review: Sequence[ReviewItem], *, heading: str = _HEAD
 
 
 def print_review(console: Console, review: FileReviews) -> None:
-    """Print the review by itself, one cluster after another."""
+    """Print a standalone review report, grouped by cluster if there are several clusters."""
     out = Lines(console, 3, 0)
     ignored = f" It ignored {plural(len(merged(review.ignored)), 'finding')}." if review.ignored else ""
     clusters = f" in {len(review.clusters)} clusters" if review.clusters[1:] else ""

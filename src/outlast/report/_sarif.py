@@ -1,4 +1,4 @@
-"""A review in SARIF 2.1.0, which code scanning services and editors read."""
+"""Exports a configuration review as SARIF 2.1.0, the format that code scanning services and editors read."""
 
 from __future__ import annotations
 
@@ -13,7 +13,11 @@ from outlast.report._sentence import sentence
 
 
 def sarif_of(review: FileReviews, titles: Mapping[str, str]) -> dict[str, Any]:
-    """Return a review as a SARIF log. titles: that of each rule, by name."""
+    """Return a review as a SARIF log.
+
+    Args:
+        titles: The title of each rule, by the rule's name.
+    """
     results = [
         *map(_result, review.items),
         *(_result(item) | {"suppressions": [{"kind": "external"}]} for item in review.ignored_by_option),
@@ -48,7 +52,10 @@ def _result(item: ReviewItem) -> dict[str, Any]:
 
 
 def _uri(file: Path) -> str:
-    """Code scanning matches paths that are relative to the repository, where the command usually runs."""
+    """Return a file's URI, which is relative to the working directory if the file is inside it.
+
+    Code scanning services expect paths relative to the repository, which is usually the working directory.
+    """
     if file.is_absolute() and not file.is_relative_to(Path.cwd()):
         return file.as_uri()
     return quote(bytes(file.absolute().relative_to(Path.cwd())))

@@ -6,7 +6,11 @@ _COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "w
 
 
 def sentence(text: str) -> str:
-    """Return text with a full stop. Only a common first word is capitalised: others may name a node or a setting."""
+    """Return ``text`` as a sentence that ends with punctuation.
+
+    The first word is capitalised only if it is in ``_COMMON_WORDS``, because any other word may be the name
+    of a node or a setting.
+    """
     text = text.strip()
     if text.partition(" ")[0] in _COMMON_WORDS:
         text = text[0].upper() + text[1:]

@@ -1,4 +1,4 @@
-"""Turns the remedy of a cause into advice, and into the command that tries it."""
+"""Turns the known remedy for a failure's cause into advice, and into a command that reruns the drill with it."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from outlast.history.wording import joined
 
 @dataclass(frozen=True, slots=True)
 class Suggestion:
-    """A change that may prevent a failure. No run has verified it.
+    """A change that may prevent a failure, but that no run has verified.
 
     Attributes:
         advice: What to change, as an instruction.
-        cost: What the change costs, or "" if that is not known.
-        command: Repeats the run with the change, or "" if the advice is not a setting of the cluster.
+        cost: The drawback of the change, or "" if none is known.
+        command: The command that repeats the run with the change, or "" if there is no such command.
         risk: How the change can lose data or cause downtime, or "" if no risk is known.
     """
 
@@ -47,21 +47,21 @@ def suggestions_for(cause: Cause, replay: str) -> tuple[Suggestion, ...]:
 
 
 def _states(advice: str, setting: str) -> bool:
-    """Return whether advice gives a setting with its value, as ``a.b=1`` or as ``b to 1``."""
+    """Return whether ``advice`` already mentions a setting and its value, such as ``a.b=1`` or ``b to 1``."""
     key, _, value = setting.partition("=")
     values = "on|true" if value in ("on", "true") else re.escape(value)
     return bool(re.search(rf"\b{re.escape(key.rpartition('.')[2])}(=| to )({values})(?!\.?\w)", advice))
 
 
 def _assignment(key: str, value: object) -> str:
-    """Return a setting as ``--set`` accepts it."""
+    """Format a setting as the ``KEY=VALUE`` argument of ``--set``."""
     if isinstance(value, bool):
         return f"{key}={'on' if value and '.' not in key else json.dumps(value)}"
     return f"{key}={value if isinstance(value, str) else json.dumps(value)}"
 
 
 def _rerun(replay: str, settings: Sequence[str]) -> str:
-    """Return the command that repeats a run with other settings; "" if its command cannot change the cluster."""
+    """Return the ``replay`` command with ``settings`` added, or "" if that command cannot change cluster settings."""
     try:
         arguments = shlex.split(replay)
     except ValueError:

@@ -1,4 +1,4 @@
-"""The versions of the programs that ran, and what the lab had to assume, as every report shows them."""
+"""Formats the versions of the programs that ran, and the lab's assumptions about the user's hosts, for reports."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from outlast.report.postgresql_version import RAN
 
 
 def program_versions(stored: Mapping[str, str]) -> dict[str, str]:
-    """Return the version of each program in a run's ``versions``, which also describe images and builds."""
+    """Return each program's version from a run's ``versions``, without the entries for images and builds."""
     return {
         name: version.partition(" (")[0]
         for name, version in stored.items()
@@ -18,7 +18,7 @@ def program_versions(stored: Mapping[str, str]) -> dict[str, str]:
 
 
 def merged_versions(runs: Iterable[Mapping[str, str]]) -> dict[str, str]:
-    """Return the versions of several runs. If they differ for a program, its value lists them."""
+    """Merge the versions of several runs. A program that ran in several versions gets a comma-separated list."""
     found: dict[str, list[str]] = {}
     for versions in runs:
         for name, version in versions.items():
@@ -27,7 +27,7 @@ def merged_versions(runs: Iterable[Mapping[str, str]]) -> dict[str, str]:
 
 
 def versions_line(versions: Mapping[str, str]) -> str:
-    """Return the line that names the programs, or "" if only PostgreSQL ran, which the heading names."""
+    """Return the "Versions:" line, or "" if only PostgreSQL ran, because the heading already shows its version."""
     tested = {name: version for name, version in versions.items() if name != "outlast"}
     if tested.keys() <= {RAN}:
         return ""
@@ -37,11 +37,11 @@ def versions_line(versions: Mapping[str, str]) -> str:
 
 
 def unobserved_in(cluster: Mapping[str, object]) -> str:
-    """Return what a stored cluster's lab had to assume about the user's hosts, or ""."""
+    """Return the lab's assumptions about the user's hosts from a stored cluster document, or "" if it has none."""
     section = cluster.get("stack")
     return str(section.get("unobserved", "")) if isinstance(section, Mapping) else ""
 
 
 def unobserved_line(unobserved: str) -> str:
-    """Return the line that goes beside the verdict, or ""."""
+    """Return the "Not observed:" line that is shown next to the verdict, or "" if ``unobserved`` is empty."""
     return f"Not observed: {unobserved}." if unobserved else ""

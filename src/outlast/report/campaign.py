@@ -43,7 +43,7 @@ def _headline(campaign: CampaignReport) -> str:
 
 
 def campaign_table(campaign: CampaignReport) -> Table:
-    """Return a table with a line for each cell."""
+    """Return a table with a row for each cell of the campaign, that is, each combination of settings."""
     shown = Table(box=None, pad_edge=False, header_style="bold")
     for column in _COLUMNS:
         shown.add_column(column, overflow="fold")

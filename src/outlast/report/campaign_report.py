@@ -1,6 +1,7 @@
 """The report of a campaign: each cell's failure rate, kinds of failure and downtime, and how the cells differ.
 
-It is computed from the stored rows alone, which takes less than a second for 10,000 runs.
+A cell is the set of runs with the same settings. The report is computed only from the campaign's stored
+summary of each run, which takes less than a second for 10,000 runs.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ SHARES: Final = {"p50": 0.5, "p90": 0.9, "p99": 0.99}
 
 @dataclass(frozen=True, slots=True)
 class FailureGroup:
-    """The runs that failed in the same way.
+    """A group of runs that failed in the same way.
 
     Attributes:
         signature: Which checks failed, and why.
@@ -164,8 +165,8 @@ class CampaignReport:
     """The report of a campaign, which may still be running.
 
     Attributes:
-        first_bad: For each drill whose first cell had no failure, the settings of the first cell that had
-            one. The cells are in the order that the user specified.
+        first_bad: The settings at which each drill started to fail, in the order of cells that the user
+            specified. A drill is omitted if it never failed, or if it already failed in its first cell.
     """
 
     drill: str

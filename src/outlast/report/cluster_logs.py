@@ -17,7 +17,7 @@ _ROLE_CHANGE: Final = re.compile(
 
 
 def log_lines(logs: ClusterLogs | None) -> list[str]:
-    """Return the first events, warnings before others, and the first log lines about a change of role."""
+    """Return the lines of the log summary: a few events, preferring warnings, and a few log lines on role changes."""
     if logs is None or not (logs.lines or logs.events):
         return []
     events = sorted(logs.events, key=lambda event: not event.source.startswith("Warning"))[:SHOWN_MAX]

@@ -40,12 +40,12 @@ class CheckResult(Documented):
     obstacle: Obstacle | None = None
 
     def remainder(self, shown: int) -> int:
-        """Return how many cases remain after the first ``shown`` pieces of evidence, including unstored ones."""
+        """Return how many violations remain after the first ``shown`` pieces of evidence, including unstored ones."""
         return len(self.evidence[shown:]) + omitted_cases(self.omitted, self.anomalies, self.evidence)
 
     @property
     def label(self) -> str:
-        """Its verdict as reports show it."""
+        """The check's verdict as reports show it, or "not checked" if the check was not judged."""
         return self.verdict.value if self.judged else NOT_JUDGED
 
     @property
@@ -55,14 +55,14 @@ class CheckResult(Documented):
 
     @property
     def allowed(self) -> str:
-        """A note that the anomalies are allowed if the check passed despite them, or else ""."""
+        """A note that the anomalies are allowed, if the check passed despite finding some. Otherwise ""."""
         if self.verdict is not Verdict.PASS or not self.anomalies:
             return ""
         return f"all of them are allowed {'at ' + self.consistency if self.consistency else 'here'}"
 
     @property
     def cause_lines(self) -> list[str]:
-        """The cause, its log lines and its remedy as lines of text, or [] if no cause was searched for."""
+        """The cause, its log lines and its remedy as lines of text, or [] if the result has no cause."""
         return self.cause.text_lines() if self.cause else []
 
     @classmethod

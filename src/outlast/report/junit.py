@@ -24,7 +24,8 @@ _PROPERTIES = (
     *("seed", "profile", "sync", "replay", "postgresql_version", "version_warning"),
     *("acked", "acked_lost", "outage_s", "connect_outage_s", "two_writers_s", "availability", "rejoin_s"),
 )
-_NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")  # XML 1.0, Char
+# matches characters outside the Char production of XML 1.0
+_NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
 def junit(members: Sequence[MemberReport]) -> str:
@@ -82,7 +83,7 @@ def suite_element(
     started: datetime | None,
     figures: Mapping[str, object],
 ) -> xml.Element:
-    """Return a ``<testsuite>`` that counts its cases. The figures that are not None become its properties."""
+    """Return a ``<testsuite>`` with the cases and their counts. Each non-None entry of ``figures`` is a property."""
     suite = xml.Element(
         "testsuite",
         name=_clean(name),
@@ -110,7 +111,7 @@ def mark_skipped(case: xml.Element, reason: str) -> None:
 def case_element(
     group: str, name: str, took_s: Number | None, verdict: Verdict, lines: list[str]
 ) -> xml.Element:
-    """Return a ``<testcase>``. Unless it passed, the first line is its message and all lines are its text."""
+    """Return a ``<testcase>``. If it did not pass, ``lines[0]`` is the failure message and ``lines`` is the text."""
     case = xml.Element(
         "testcase", classname=_clean(f"{program_name()}.{group}"), name=_clean(name), time=_seconds(took_s)
     )

@@ -1,4 +1,4 @@
-"""Styled lines for a terminal. Prose is wrapped only on a terminal; commands and diffs never are."""
+"""Builds styled lines of output. Prose is wrapped if the output is a terminal. Commands and diffs are not wrapped."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Lines:
             lead = (" " * len(lead[0]), "")
 
     def verdict(self, verdict: str, headline: str, *below: Span) -> None:
-        """Add a verdict in capitals with its sentence, and further lines indented under that sentence."""
+        """Add a verdict in capitals followed by ``headline``. The ``below`` lines are indented under the headline."""
         lead = f"{verdict.upper()}  "
         self.prose(headline, "bold", (lead, VERDICT_STYLES.get(verdict, "dim")))
         for text, style in below:
@@ -76,7 +76,8 @@ class Lines:
     def command(self, label: str, text: str) -> None:
         """Add a command or a path after a label, unwrapped. Empty text adds nothing.
 
-        Further lines are not indented, because a line break may be inside a quoted argument.
+        The continuation lines of a multi-line command are not indented, because a line break may be inside a
+        quoted argument.
         """
         first, *others = text.split("\n")
         if text:
@@ -85,7 +86,7 @@ class Lines:
             self.line((row, ""))
 
     def _advice(self, label: str, advice: str) -> None:
-        """Add advice after a label. Its code is neither indented nor wrapped, so that it can be pasted."""
+        """Add advice after a label. Code in the advice is neither indented nor wrapped, so that it can be pasted."""
         for is_code, text in advice_parts(advice):
             if is_code:
                 for row in text.split("\n"):
@@ -106,9 +107,9 @@ class Lines:
 
 
 def wrap(text: str, width: int) -> list[str]:
-    """Return text as lines of at most width columns, broken only at spaces."""
+    """Wrap text to ``width`` columns, breaking only at spaces. A word that is longer than that is not broken."""
     text = re.sub(
         r"(?<=\d) (?=m?s\b)", _NO_BREAK, literal(" ".join(text.split()))
-    )  # "5.7 s" stays on one line
+    )  # keep a number and its unit, such as "5.7 s", on one line
     rows = textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
     return [row.replace(_NO_BREAK, " ") for row in rows]

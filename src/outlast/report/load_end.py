@@ -32,7 +32,7 @@ class LoadEnd(Documented):
 
     @classmethod
     def stored(cls, notes: Mapping[str, JSON]) -> LoadEnd | None:
-        """Read it from a run's notes, or return None if they do not contain it."""
+        """Read the end of the workload from a run's notes, or return None if it was not recorded."""
         match notes.get(LOAD_END):
             case {
                 "reason": str(reason),

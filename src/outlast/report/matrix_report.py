@@ -16,7 +16,7 @@ from outlast.report.statistics import median_interval
 
 @dataclass(frozen=True, slots=True)
 class FigureRange:
-    """The values of one figure over the runs of a cell, in seconds."""
+    """The distribution of one measurement over the runs of a matrix cell, in seconds."""
 
     median: float
     min: float

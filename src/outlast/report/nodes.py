@@ -15,10 +15,10 @@ from outlast.history.history import History, NodeObservation
 from outlast.history.op import F64
 
 KNOWN_S: Final = 1.2
-"""How long a sample of a node's position or lag is considered current."""
+"""How long a sample of a node's WAL position or lag is considered current, in seconds."""
 
 UNSEEN_S: Final = 3.0
-"""If a node has no new sample for this long, it is shown as ``unseen`` from then until its next sample."""
+"""The seconds without a new sample after which a node is shown as ``unseen``, until its next sample."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class Stretch:
 
 
 def node_names(history: History) -> tuple[str, ...]:
-    """Return the nodes that were observed or that answered ops, in the order of their names."""
+    """Return the sorted names of the nodes that were probed or that answered operations."""
     seen = {look.node for look in history.observations if look.source == "node"}
     return tuple(sorted(seen | set(history.ops.node_names)))
 
@@ -67,7 +67,7 @@ def lock_stretches(history: History, end_s: float) -> tuple[tuple[float, float, 
 
 
 def store_leaders(history: History, end_s: float) -> tuple[tuple[float, float, str], ...]:
-    """Return (start_s, end_s, member) for each period of the DCS's own leadership."""
+    """Return (start_s, end_s, member) for each period in which a member was the leader of the DCS itself."""
     return _held(history, "consensus", end_s)
 
 
@@ -102,10 +102,10 @@ def _extend(stretches: list[Stretch], stretch: Stretch) -> None:
 def lags(history: History) -> dict[str, tuple[F64, F64]]:
     """Return each standby's replication lag as two arrays: times in seconds, and lag in bytes.
 
-    The lag is the one that the primary reports. The primary does not list a standby that is cut off, so the
-    lag is then the difference between the standby's own position and the primary's, interpolated to the same
-    time. Each of a standby's samples is compared with all of the primary's reports on it, so the cost is
-    quadratic in the number of samples.
+    The lag is normally the value that the primary reports. The primary does not list a standby that is cut
+    off, so that standby's lag is computed from its own WAL position and the primary's position, interpolated
+    to the same time. Each sample of a standby is compared with all of the primary's reports on that standby,
+    so the cost is quadratic in the number of samples.
     """
     observations = history.observations
     said = [look for look in observations if look.source == "replication" and look.lag_bytes is not None]

@@ -1,4 +1,4 @@
-"""Outlast's own actions on a cluster, as reports show them."""
+"""Reports the actions that Outlast performed on a cluster in place of a human operator."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ class ActionReport:
 
     @property
     def summary(self) -> str:
-        """What was done and where, without the time."""
+        """A description of the action and its node, without the time."""
         return f"{self.action} on {self.node}: Outlast {self.detail}"
 
 
 @dataclass(frozen=True, slots=True)
 class OperatorReport(Documented):
-    """What Outlast did for a cluster, and the names of the actions that the drill turned off."""
+    """The operator actions that Outlast performed in a run, and the names of those that the drill turned off."""
 
     actions: tuple[ActionReport, ...] = ()
     off: tuple[str, ...] = ()

@@ -48,7 +48,8 @@ def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -
         return np.clip((at_ns - start_ns) * width // max(1, end_ns - start_ns), 0, width - 1)
 
     acknowledged = done & ops.outcome_is(Outcome.OK) & ~with_function(ops, *BOOKKEEPING_FUNCTIONS)
-    if (written := acknowledged & ~reads(ops)).any():  # reads may go on during an outage
+    # prefer to chart only writes, because reads may continue during an outage
+    if (written := acknowledged & ~reads(ops)).any():
         acknowledged = written
     writes, faults = np.full(width, " "), np.full(width, " ")
     writes[columns(ops.complete_ns[acknowledged])] = "#"

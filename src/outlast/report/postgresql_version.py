@@ -16,11 +16,12 @@ UPGRADED_FROM: Final = "PostgreSQL before the upgrade"
 
 @dataclass(frozen=True, slots=True)
 class PostgresqlVersion:
-    """The versions of one run; each is None where it is unknown or does not apply.
+    """The PostgreSQL versions of one run. A field is None if it is unknown or does not apply.
 
     Attributes:
         ran: The version that ran at the end, such as ``17.10``.
-        wanted: The cluster's production_version, else its version.
+        wanted: The cluster's ``production_version``. If that is not set, it is the cluster's ``version``,
+            except in a drill that upgraded the cluster.
         upgraded_from: The version at the start of a drill that upgraded the cluster.
     """
 

@@ -20,9 +20,9 @@ CHARS_MAX: Final = 160
 _NO_ANSWER: Final = "no response before the workload ended"
 _LIBPQ_GUESS: Final = " This probably means"
 _LOOPBACK: Final = 'connection to server at "127.0.0.1", port … failed'
-"""A message prefix that is shortened, because a loopback address without its port identifies no server.
+"""A prefix of libpq errors that is replaced with "connection failed".
 
-Often it is only Outlast's end of a tunnel.
+Without its port, the loopback address identifies no server. It is often just Outlast's end of a tunnel.
 """
 _OTHERS: Final = "other reasons"
 _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")
@@ -51,7 +51,7 @@ class Refusal(Documented):
 
 
 def refusals(history: History) -> tuple[Refusal, ...]:
-    """Return why ops were not acknowledged, the most frequent reason first. O(n log n)."""
+    """Return the unacknowledged operations, grouped by reason, with the most frequent reason first. O(n log n)."""
     ops = history.ops
     refused = np.flatnonzero(~ops.outcome_is(Outcome.OK))
     counts: dict[tuple[str, str], list[int]] = {}

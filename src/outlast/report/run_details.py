@@ -50,13 +50,13 @@ def fault_line(fault: FaultReport) -> str:
 
 
 def operator_lines(run: RunReport) -> list[str]:
-    """Return lines about Outlast's own operator actions, which the verdict alone would not reveal."""
+    """Return a line for each action that Outlast took in place of a human operator, and one for disabled actions."""
     lines = [f"at {action.at_s:.1f} s, {action.summary}" for action in run.operator.actions]
     return lines + [f"turned off: {', '.join(run.operator.off)}"] * bool(run.operator.off)
 
 
 def add_check(out: Lines, check: CheckResult, indent: int = 2, *, evidence: bool = True) -> None:
-    """Add a check with its limit and, unless it passed or evidence is false, its cause and evidence."""
+    """Add a check's result and limit. If it did not pass and ``evidence`` is set, add its cause and evidence too."""
     lead = f"{' ' * indent}{check.label:<4}  "
     text = f"{check.name}: {check.summary}{limit_text(check)}"
     out.prose(text, lead=(lead, VERDICT_STYLES.get(check.label, "")))
@@ -80,14 +80,15 @@ def add_check(out: Lines, check: CheckResult, indent: int = 2, *, evidence: bool
 
 
 def limit_text(check: CheckResult) -> str:
-    """Return a check's limit and its direction, such as `` (limit: at most 45 s)``; "" if that adds nothing."""
+    """Return a suffix such as `` (limit: at most 45 s)``, or "" if there is no limit or the summary includes it."""
     limit, value, declared = check.limit, check.value, definition_of(check.name).limit
     if isinstance(limit, bool) or not isinstance(limit, int | float):
         return ""
     if declared is not None and declared.kind is not LimitKind.FACT:
         text = declared.describe(round(limit, 6 if declared.kind is LimitKind.SHARE else 3))
     elif check.margin and isinstance(value, int | float):
-        # An undeclared limit is not stored with its direction, but the sign of its margin shows it.
+        # The check's definition does not declare whether the limit is a maximum or a minimum, so infer that
+        # from the sign of the margin.
         text = f"{'at most' if (check.margin > 0) == (value < limit) else 'at least'} {round(limit, 4):,.10g}"
     else:
         return ""

@@ -1,6 +1,6 @@
 """The report of a run: one typed value, from which the terminal output, HTML, JUnit and JSON are all produced.
 
-``to_document`` is the only place that converts a run to the JSON of ``drill --json``
+``RunReport.to_document`` converts the report to the JSON that ``drill --json`` prints
 (docs/reference/json.md).
 """
 
@@ -127,7 +127,7 @@ class FaultReport:
 
     @property
     def note(self) -> str:
-        """Why it ended before it was healed; "" if there is nothing to add."""
+        """Why the fault ended before it was healed, or "" if it did not end early."""
         return ending_note(self.ending, self.ending_evidence)
 
     def to_document(self) -> dict[str, JSON]:
@@ -224,7 +224,7 @@ class RunReport:
     versions: Mapping[str, str] = field(default_factory=dict)
     """The version of each program that ran."""
     unobserved: str = ""
-    """What the lab had to assume about the user's hosts."""
+    """What the lab had to assume about the user's hosts, or "" if it assumed nothing."""
 
     @property
     def downtime_s(self) -> Number | None:
@@ -234,7 +234,7 @@ class RunReport:
 
     @property
     def acked_lost_route(self) -> Number | None:
-        """The part of acked_lost that was written through the route."""
+        """The part of ``acked_lost`` that clients wrote through the route, rather than directly to a pinned node."""
         return (
             None
             if self.acked_lost is None or self.acked_lost_direct is None
@@ -253,7 +253,7 @@ class RunReport:
 
     @property
     def fast_forward_note(self) -> str:
-        """A warning that lists what was not checked because of fast-forward, or "" for any other run."""
+        """A warning that lists the checks skipped in a fast-forward run, or "" if the run was not fast-forwarded."""
         if not self.fast_forward:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
@@ -280,7 +280,7 @@ class RunReport:
 
 
 def run_report(history: History, document: RunDocument, store: Path) -> RunReport:
-    """Return the report of a run from its store. O(ops)."""
+    """Build the report of a run from its stored history and document. O(operations)."""
     ops = history.ops
     counted = counted_once(ops)
     counts = {outcome: int((ops.outcome_is(outcome) & counted).sum()) for outcome in Outcome}
@@ -365,7 +365,7 @@ def _is_about_connections(check: CheckResult) -> bool:
 
 
 def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[str, JSON]]:
-    """Return the length and the details of the workload's own longest gap."""
+    """Return the length and the details of the workload's longest outage, ignoring the probe of new connections."""
     if check is None or not _is_about_connections(check):
         return as_number(_value(check)), check.evidence[0].details if check and check.evidence else {}
     gaps = [
@@ -377,7 +377,7 @@ def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[
 
 
 def lateness_words(lateness: Mapping[str, JSON]) -> str:
-    """Return the text that follows the figure for CPU pressure. Its figures are those of ``checkers.too_busy``."""
+    """Return the text that explains the CPU pressure figure, with the other overload figures of ``lateness``."""
     lag, late, probe = (
         rounded_seconds(as_number(lateness[key]) or 0) for key in ("lag_s", "fault_late_s", "look_s")
     )

@@ -41,8 +41,9 @@ class Comparison:
 
     Attributes:
         p: The p-value, which is the probability that chance alone causes a difference at least this large.
-        more_runs: How many more runs than the larger group has each group would probably need to confirm the
-            difference. It is 0 if the difference is already significant, and None if none was observed.
+        more_runs: The estimated number of additional runs per group that would confirm the difference,
+            counted from the size of the larger group. It is 0 if the difference is already significant, and
+            None if no difference was observed.
     """
 
     p: float
@@ -58,7 +59,7 @@ def wilson(count: int, total: int) -> tuple[float, float]:
     """Return the Wilson confidence interval of the proportion ``count / total``, or (0, 1) if ``total`` is 0.
 
     The interval is also valid if ``count`` is 0 or equals ``total``. It includes the continuity correction,
-    without which it misses rates near 0 and 1 in up to one case in ten.
+    because the uncorrected interval misses a true rate near 0 or 1 in up to one case in ten.
 
     Source: Wilson, JASA 22 (1927); Newcombe, Statistics in Medicine 17 (1998), method 4.
     """
@@ -152,7 +153,7 @@ def compare_values(values: Sequence[float], others: Sequence[float]) -> Comparis
 
 
 def _decided(p: float, needed: float, *totals: int) -> Comparison:
-    """Return a comparison with the number of additional runs needed, which is at least 1 unless it is significant."""
+    """Return a ``Comparison``. Its ``more_runs`` is 0 if ``p`` is significant, and otherwise at least 1."""
     more = max(1, math.ceil(needed) - max(totals))
     return Comparison(p, 0 if p <= 1 - CONFIDENCE else more)
 

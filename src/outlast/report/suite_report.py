@@ -18,10 +18,10 @@ SKIPPED = "skipped"
 
 @dataclass(frozen=True, slots=True)
 class CodeCheckReport:
-    """Findings without a recorded workload: a check written in code, or a run that failed before it had a history.
+    """The report of a test without a recorded workload: a check written in code, or a run that aborted early.
 
     Attributes:
-        store: The directory in which it is stored, or "" for a check that passed.
+        store: The directory in which the test is stored, or "" for a check that passed.
     """
 
     drill: str
@@ -107,7 +107,7 @@ class SuiteReport:
 
     @property
     def lab_differences(self) -> tuple[LabDifference, ...]:
-        """How the labs of its tests differed from the imported files."""
+        """How the labs of the suite's tests differed from the imported files."""
         ran = (member for member in self.members if not isinstance(member, SkippedReport))
         return tuple(dict.fromkeys(difference for member in ran for difference in member.lab_differences))
 

@@ -1,4 +1,4 @@
-"""A run's result in plain statements. The terminal and the HTML page both print these, so they cannot disagree."""
+"""Summarises a run's result in plain sentences. The terminal and the HTML page share them, so that they agree."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ _LATE_OUTAGE_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Statement:
-    """One of a run's main figures.
+    """One of a run's main measurements, formatted for display.
 
     Attributes:
-        label: For example ``Data loss (RPO)``.
-        value: For example ``2,410 writes``, ``none`` or ``not measured``.
+        label: The measurement's name, such as ``Data loss (RPO)``.
+        value: The value as text, such as ``2,410 writes``, ``none`` or ``not measured``.
         detail: An explanation of the value, or "".
-        limit: For example ``at most 30 s``, or "" if the value was not checked against a limit.
-        verdict: The verdict of its check, or None if the value was not checked.
+        limit: The limit as text, such as ``at most 30 s``, or "" if there is no limit to show.
+        verdict: The verdict of the check that judges the value, or None if the value was not checked.
     """
 
     label: str
@@ -69,8 +69,10 @@ class Explanation:
 
     Attributes:
         checks: The names of the checks that have this cause.
-        cause: The cause in complete sentences or, if it was not identified, advice on where to look for it.
-        lines: The log lines that prove the cause or, if it was not identified, the first warnings and errors.
+        cause: The cause in complete sentences. If the cause was not identified, this is advice on where to
+            look.
+        lines: The log lines that prove the cause. If the cause was not identified, these are the first
+            warnings and errors.
         suggestions: The changes to try, the most promising first.
         standbys: If no failover happened, why each standby was not promoted.
     """
@@ -89,9 +91,11 @@ class RunSummary:
 
     Attributes:
         headline: The result in one sentence.
-        other_problems: The checks that did not pass and that neither the headline nor a statement covers.
-        explanations: One for each distinct cause, starting with the headline's. Empty if every check passed.
-        new_connections: The results of the connection probe. Its verdict is part of the verdict on downtime.
+        other_problems: The checks that did not pass, except those that the headline or a main measurement
+            covers.
+        explanations: An explanation for each distinct cause, starting with the cause of the headline's
+            problem. It is empty if every check passed.
+        new_connections: The results of the connection probe. They are judged as part of ``downtime``.
     """
 
     verdict: Verdict
@@ -110,7 +114,8 @@ class RunSummary:
 
 
 def summarize(run: RunReport) -> RunSummary:
-    # In a suite, a check of the expectation may replace the run's own checks. The figures are still the run's.
+    # In a suite, the run's checks may have been replaced by one check of the expected result. Take the
+    # measurements from the run's original checks.
     own = run.expectation.run[1] if run.expectation and run.expectation.run else run.checks
     by_name = {check.name: check for check in own}
     loss = by_name.get("lost_writes") or by_name.get("restorable")
@@ -130,7 +135,7 @@ def summarize(run: RunReport) -> RunSummary:
 
 
 def _problems(checks: Sequence[CheckResult]) -> list[CheckResult]:
-    """Return the checks that did not pass, the one that decides the verdict first."""
+    """Return the checks that did not pass, starting with the check that decides the verdict."""
     problems = [check for check in checks if check.verdict is not Verdict.PASS]
     deciding = worst(check.verdict for check in problems)
     ranks = {name: rank for rank, name in enumerate(_WORST_CHECKS_FIRST)} if deciding is Verdict.FAIL else {}
@@ -351,7 +356,8 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
     """Return one explanation for each distinct cause, and at most one for all checks without an identified cause."""
     groups: dict[str | None, list[CheckResult]] = {}
     for check in problems:
-        # A check that is unknown or invalid gives the reason in its own summary.
+        # An unknown or invalid check needs no explanation unless a cause was identified, because its summary
+        # gives the reason.
         if (check.cause and check.cause.rule) or check.verdict is Verdict.FAIL:
             groups.setdefault(check.cause.rule if check.cause else None, []).append(check)
     explanations = []
@@ -372,7 +378,7 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
 
 
 def _once(text: str, printed: list[str], label: str) -> str:
-    """Replace the sentences that are already in ``printed`` with a reference, and add the others to ``printed``."""
+    """Deduplicate ``text``: replace sentences that are in ``printed`` with a reference, and record the new ones."""
     sentences = dict.fromkeys(re.split(r"(?<=\.) ", text) if text else ())
     new = [sentence for sentence in sentences if sentence.lower() not in printed]
     printed.extend(part.lower() for sentence in new for part in (sentence, sentence.rpartition(": ")[2]))

@@ -1,4 +1,4 @@
-"""Runs in the Test Anything Protocol, a test point for each check. Source: testanything.org, version 13."""
+"""Formats runs in the Test Anything Protocol, with a test point for each check. Source: testanything.org, TAP 13."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.report.suite_report import CodeCheckReport
 
 
 def tap(runs: Sequence[RunReport | CodeCheckReport]) -> str:
-    """Return runs as one TAP stream. Unknown and invalid checks are ``not ok``, so that they do not look green."""
+    """Return runs as one TAP stream. Unknown and invalid checks are ``not ok``, so that CI does not pass them."""
     points = [(run, check) for run in runs for check in run.checks]
     lines = ["TAP version 13", f"1..{len(points)}"]
     for number, (run, check) in enumerate(points, start=1):

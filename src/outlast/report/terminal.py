@@ -105,7 +105,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
     if member.verdict is not Verdict.PASS:
         for check in member.checks:
             if check.verdict is not Verdict.PASS:
-                # A run's evidence is in its full report. A check in code has none, so print it here.
+                # Print the evidence only for a check written in code, which has no full report to show it.
                 add_check(out, check, indent=6, evidence=run is None and check.name != DIFFERENCES_CHECK)
                 if run is None and check.cause is not None and check.cause.change is not None:
                     _suggest(out, suggestions_for(check.cause, member.replay))
@@ -191,7 +191,7 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
         broken = [piece.message for piece in features.evidence if piece.details[ALREADY_BROKEN]]
         _fields(out, "Already broken", broken)
     for check in summary.other_problems:
-        if check.name == DIFFERENCES_CHECK:  # they have their own section
+        if check.name == DIFFERENCES_CHECK:  # the differences from the user's files have their own section
             continue
         text = f"{check.name}: {check.summary}{limit_text(check)}"
         out.field(_PROBLEM_LABELS[check.verdict], text, VERDICT_STYLES[check.verdict])

@@ -1,10 +1,12 @@
 """Finds the periods in which two servers were primary at once, and which of them committed writes.
 
-The ``split_brain`` check fails a run only if both acknowledge writes. A second primary that committed nothing
-is still worth reporting: it serves stale reads, and a single setting may be all that kept it from committing.
+The ``split_brain`` check is based on acknowledged writes, so it misses a second primary that committed
+nothing. Such a primary is still worth reporting: it serves stale reads, and a single setting may be all that
+kept it from committing.
 
-Each server's samples are divided into terms as primary, and every pair of terms is tested for overlap. The
-cost is quadratic in the number of terms, plus one pass over the operations for each overlap.
+Each server's samples are divided into terms, which are unbroken periods as primary, and every pair of terms
+is tested for overlap. The cost is quadratic in the number of terms, plus one pass over the operations for
+each overlap.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
 
 SAMPLE_GAP_MAX_NS: Final = 5 * NS_PER_S
-"""Across a longer gap between two samples, a server's role is unknown."""
+"""The longest gap between two samples across which a server is assumed to have kept its role."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +50,7 @@ class TwoPrimaries:
 
     @property
     def summary(self) -> str:
-        """What happened, in a sentence."""
+        """A sentence that describes the period and which of the two servers committed writes."""
         text = f"{' and '.join(self.nodes)} were both primary at least from {self.start_s:.1f} s to {self.end_s:.1f} s"
         if self.committed is None:
             return f"{text}; this workload cannot determine which of them committed writes"

@@ -13,7 +13,7 @@ from outlast.report.lines import Lines
 
 
 def before_after(assessment: Assessment) -> list[tuple[TestedFailure, RecoveryCell, RecoveryCell]]:
-    """Return each tested failure with its earlier and its new result, or [] if there are no earlier ones."""
+    """Return each tested failure with its earlier and its new result, or [] if there are no earlier results."""
     before = {failure.name: failure for failure in assessment.tested_before}
     if not before:
         return []
@@ -24,7 +24,7 @@ def before_after(assessment: Assessment) -> list[tuple[TestedFailure, RecoveryCe
 
 
 def add_before_after(out: Lines, assessment: Assessment) -> None:
-    """Add the comparison as a table, if there is one."""
+    """Add a table that compares the earlier and the new results, if there are earlier results."""
     if not (rows := before_after(assessment)):
         return
     out.heading("Before and after your change")

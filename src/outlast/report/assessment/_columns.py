@@ -34,5 +34,5 @@ def add_columns(out: Lines, rows: Sequence[Sequence[Span]], wrapped: int = 0) ->
 
 
 def _fitted(text: str, room: int) -> list[str]:
-    """Wrap a text at its spaces, and also break a word that is longer than the room, such as a failure's name."""
+    """Wrap text to ``room`` columns. A word that is too long, such as a failure's name, is broken too."""
     return [part for line in wrap(text, room) for part in textwrap.wrap(line, room)]

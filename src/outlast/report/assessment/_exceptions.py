@@ -1,4 +1,7 @@
-"""The failures of the list that did not recover as they should, and yet do not fail the assessment."""
+"""Reports the exceptions of an assessment: tested failures that missed an objective but do not fail the verdict.
+
+These are the failures that the user has accepted, and the remaining risks, which no setting can remove.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +17,16 @@ _NAMES_CHARS_MAX: Final = 90
 
 
 def listed_failures(assessment: Assessment) -> list[TestedFailure]:
-    """Return the tested failures without the drills that the simulation proposed."""
+    """Return the tested failures, except for the additional drills that the simulation proposed."""
     return [failure for failure in assessment.tested if failure.origin != "simulation"]
 
 
 def remaining_risks(assessment: Assessment) -> list[TestedFailure]:
-    """Return the failures whose downtime nothing can prevent. Older assessments mark only their findings."""
+    """Return the failures whose downtime no setting can prevent.
+
+    The findings are checked too, because assessments from older versions set ``remaining_risk`` only on
+    findings.
+    """
     marked = [finding for finding in assessment.findings if finding.remaining_risk]
     titles = {title for finding in marked for title in (finding.failure, *finding.other_failures)}
     return [
@@ -45,20 +52,23 @@ def intended_waits(assessment: Assessment) -> list[str]:
 
 
 def longest_judged_s(failures: Iterable[TestedFailure]) -> float | None:
-    """Return the longest of the figures to which the RTO applies."""
+    """Return the longest time that was compared with the RTO, or None if no time was measured.
+
+    For each failure, this is the recovery time after healing if there is one, and otherwise the downtime.
+    """
     figures = (failure.outage_s if failure.recovery_s is None else failure.recovery_s for failure in failures)
     return max((figure_s for figure_s in figures if figure_s is not None), default=None)
 
 
 def acceptance_notes(assessment: Assessment) -> Iterator[str]:
-    """Yield which accepted failures passed or were not tested, and how to accept those that failed."""
+    """Yield notes on ``--accept``: which accepted failures passed or were not tested, and how to accept others."""
     if waits := intended_waits(assessment):
         yield f"{ACCEPT_WAITS} --accept {','.join(waits)}"
     yield from notes_besides_waits(assessment)
 
 
 def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
-    """Yield the same notes, without the one on intended waits."""
+    """Yield the notes of ``acceptance_notes``, except the note on outages that are by design."""
     tested = {failure.name: failure for failure in listed_failures(assessment)}
     passed = [name for name in assessment.accepted if name in tested and _has_passed(tested[name])]
     if passed:
@@ -76,5 +86,5 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
 
 
 def _has_passed(failure: TestedFailure) -> bool:
-    """A note explains a downtime that was not judged."""
+    """Return whether a failure passed without ``--accept``. A ``note`` means that its downtime was not judged."""
     return not failure.accepted_kinds and not failure.note and failure.meets_rpo is True

@@ -1,4 +1,4 @@
-"""The verdict for a terminal: at the head of a report, and while the assessment still runs."""
+"""Prints an assessment's verdict on a terminal, either at the top of a report or while the assessment still runs."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from outlast.report.lines import VERDICT_STYLES, WIDTH_MAX, Lines, Span
 
 
 def add_headline(out: Lines, assessment: Assessment) -> None:
-    """Add the verdict, its sentence, and what was assessed."""
+    """Add the verdict, a one-sentence summary, and a description of what was assessed."""
     label = _label(assessment)
     out.prose(answer(assessment), "bold", label)
     indent = (" " * len(label[0]), "")
     reason, *repair = early_end(assessment).split("\n")
     out.prose(reason, "bold yellow", indent)
     for line in repair:
-        if line.startswith(" "):  # wrapping would break a command
+        if line.startswith(" "):  # an indented line is a command, which must not be wrapped
             out.line(indent, (line, ""))
         else:
             out.prose(line, "yellow", indent)

@@ -25,7 +25,7 @@ def is_simulated(finding: AssessedFinding, assessment: Assessment) -> bool:
 
 
 def verdict_label(assessment: Assessment) -> str:
-    """Return the verdict for a reader, who must not take a pass of some failures for a pass of all."""
+    """Return the verdict's label. A pass of only a subset of the failures is labelled PARTIAL instead of PASS."""
     if tested_failures_passed(assessment) and assessment.not_selected:
         return "PARTIAL"
     return assessment.verdict.upper()

@@ -1,4 +1,4 @@
-"""What an assessment would run, for a terminal."""
+"""Prints an assessment's plan on a terminal: the failures that it would test."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def print_plan(console: Console, plan: AssessmentPlan) -> None:
 
 
 def _add_untested(out: Lines, heading: str, items: Sequence[UntestedItem]) -> None:
-    """Add a list that gives each reason once."""
+    """Add a list of untested items, grouped by the reason why they are not tested."""
     if items:
         out.heading(heading)
     for reason in dict.fromkeys(item.reason for item in items):

@@ -1,4 +1,4 @@
-"""The summary of an assessment, shortened until it fits one screen. The full report has all that it leaves out."""
+"""Prints the summary of an assessment, shortened until it fits one screen. The full report has the omitted parts."""
 
 from __future__ import annotations
 
@@ -28,22 +28,23 @@ from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
 
 LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45
-"""The lines around the patch make it 50."""
+"""The maximum number of lines in the summary. With the lines that are printed around the patch, the total is 50."""
 _SIMULATED_ITEMS_MAX: Final = 2
 _CHANGE_LINES_FACTOR: Final = 3
-"""The change and its cost get so many times the lines of an item."""
+"""The recommended change and its cost may each use this many times as many lines as a list item."""
 _BULLET: Final = ("   - ", "dim")
 
 
 @dataclass(frozen=True, slots=True)
 class ScreenRoom:
-    """The most that is shown.
+    """The size limits for one rendering of the summary.
 
     Attributes:
-        rows: Of the table.
-        items: Of each list that explains the verdict.
-        remarks: Of each list that decides nothing. With 0, those lists are only counted.
-        lines: Of each item.
+        rows: The maximum number of table rows for individual failures.
+        items: The maximum number of items in each list that explains the verdict.
+        remarks: The maximum number of items in each list that does not affect the verdict. If this is 0, the
+            summary only counts those items.
+        lines: The maximum number of lines for each item.
     """
 
     rows: int
@@ -67,7 +68,7 @@ _ROOMS: Final = (
 
 
 def one_screen(console: Console, assessment: Assessment) -> Lines:
-    """Return the most detailed summary that fits."""
+    """Return the most detailed summary that fits in ``HEIGHT_MAX`` lines, or the shortest summary if none fits."""
     for room in _ROOMS:
         out = SummaryScreen(console, assessment, room).drawn()
         if out._height <= HEIGHT_MAX:
@@ -76,7 +77,7 @@ def one_screen(console: Console, assessment: Assessment) -> Lines:
 
 
 class SummaryScreen:
-    """One attempt at the summary."""
+    """Renders the summary of an assessment within the size limits of one ``ScreenRoom``."""
 
     def __init__(self, console: Console, assessment: Assessment, room: ScreenRoom) -> None:
         self._assessment, self._room = assessment, room
@@ -87,7 +88,7 @@ class SummaryScreen:
         self._out.width = min(self._out.width, WIDTH_MAX)
 
     def drawn(self) -> Lines:
-        """Return the lines. They end with the recommended change, so that its patch can follow."""
+        """Render the summary. The recommended change comes last, so that the caller can append its patch."""
         add_headline(self._out, self._assessment)
         self._differences()
         add_summary_table(self._out, self._assessment, self._room.rows)
@@ -106,7 +107,7 @@ class SummaryScreen:
         return self._out
 
     def _text(self, text: str, lead: Span, lines_max: int, style: str = "") -> None:
-        """Add prose, and cut it off if it needs too many lines."""
+        """Add wrapped text, truncated to ``lines_max`` lines."""
         width = self._out.width - len(lead[0])
         lines = wrap(text, width)
         if len(lines) > lines_max:
@@ -117,7 +118,7 @@ class SummaryScreen:
             lead = (" " * len(lead[0]), "")
 
     def _section(self, heading: str, items: Sequence[tuple[Span, str]], items_max: int | None = None) -> None:
-        """Add a list of (lead, text) pairs. Its heading counts them if some do not fit."""
+        """Add a heading and a list of (prefix, text) items. If some are omitted, the heading shows the counts."""
         shown = items[: self._room.items if items_max is None else items_max]
         if not shown:
             return
@@ -150,7 +151,10 @@ class SummaryScreen:
             self._omitted.append("the evidence for each finding")
 
     def _waits(self) -> None:
-        """Add the user's choice, which is never shortened. The option's lines can be pasted into a shell."""
+        """Add the outages that are by design, and the ``--accept`` option with which the user can accept them.
+
+        This section is never shortened, and the option is formatted so that it can be pasted into a shell.
+        """
         if self._waiting:
             self._out.heading("Writes stop until a repair, by design")
         for entry in self._waiting:
@@ -185,7 +189,11 @@ class SummaryScreen:
         return items
 
     def _limits(self) -> None:
-        """Add the warnings and what was not tested, which explain an unknown verdict and qualify a pass."""
+        """Add the warnings and the untested cases. If the verdict is ``fail``, only count them.
+
+        They matter more for other verdicts, because they explain an ``unknown`` and limit the meaning of a
+        ``pass``.
+        """
         assessment = self._assessment
         items_max = {"fail": 0, "pass": self._room.remarks, "unknown": self._room.items}[assessment.verdict]
         if not items_max:

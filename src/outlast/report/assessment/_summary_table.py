@@ -1,4 +1,4 @@
-"""The table of the summary: a row for each failure that needs attention, and one for all that passed."""
+"""The summary's table: a row for each failure that needs attention, and one combined row for the others."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from outlast.report.assessment.wording import seconds
 from outlast.report.lines import Lines, Span
 
 _PASSED_ROWS_MAX: Final = 3
-"""So few failures that passed keep their own rows."""
+"""The maximum number of passed failures that are listed individually. More are combined into one row."""
 _EMPTY: Final = ("", "")
 
 
 def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None:
-    """Add the table, with at most ``rows_max`` rows for single failures. Those that fail come first."""
+    """Add the table, with at most ``rows_max`` rows for individual failures. Failed rows come first."""
     objectives = assessment.objectives
     rows = recovery_rows(assessment, windows=objectives.rpo_s is not None)
     if not rows and not assessment.tested_with_fix:
@@ -68,7 +68,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
 
 
 def cell_span(measured: RecoveryCell, footnote: str = "", *, is_accepted: bool = False) -> Span:
-    """Return a cell with its colour, and with a mark if it missed the objective."""
+    """Return a table cell as styled text, marked [FAIL] or [accepted] if it missed the objective."""
     text = f"{measured.text} [{footnote}]" if footnote else measured.text
     if measured.met is not False:
         return text, "green" if measured.met else ""

@@ -1,4 +1,4 @@
-"""The recommended change: its settings, each failure's result with it, and the command that applies it."""
+"""Formats the recommended change: its settings, each failure's result with it, and the command that applies it."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from outlast.report.assessment.recovery import RecoveryCell
 from outlast.report.assessment.wording import assignments, count, seconds
 
 AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
-"""The note on a figure with an asterisk."""
+"""The footnote for a recovery time that is marked with an asterisk."""
 
 
 def change_text(remedy: TriedRemedy) -> str:
-    """Return what a remedy changes."""
+    """Return a comma-separated description of a remedy's changes: review corrections and ``KEY=VALUE`` settings."""
     prefix = f"{REVIEW_KEY}."
     settings = {key: value for key, value in remedy.settings.items() if not key.startswith(prefix)}
     rules = [
@@ -27,7 +27,7 @@ def change_text(remedy: TriedRemedy) -> str:
 
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
-    """Return the data loss and the downtime of a failure with the change."""
+    """Return a table cell with the named failure's data loss and downtime after the recommended change."""
     return result_cell(
         next((failure for failure in assessment.tested_with_fix if failure.name == name), None)
     )
@@ -52,7 +52,7 @@ def result_cell(after: TestedFailure | None) -> RecoveryCell:
 
 
 def judged_downtime(failure: TestedFailure) -> str:
-    """Return the figure to which the RTO applies, with an asterisk if it counts from the healing."""
+    """Format the time that is compared with the RTO. An asterisk marks a time measured from the fault's healing."""
     if failure.outage_s is None:
         return "?"
     if not failure.outage_ended:
@@ -76,7 +76,7 @@ def other_problem(failure: TestedFailure) -> str:
 
 
 def counts_from_healing(failures: Iterable[TestedFailure]) -> bool:
-    """Return whether any of their downtimes has an asterisk."""
+    """Return whether any failure's time is measured from the fault's healing, and so needs the asterisk footnote."""
     return any(failure.recovery_s is not None and failure.outage_ended for failure in failures)
 
 
@@ -87,9 +87,9 @@ def only_with_fix(assessment: Assessment) -> list[TestedFailure]:
 
 
 def apply_command(assessment: Assessment) -> str:
-    """Return the command that applies the patch, or "" if there is no patch.
+    """Return the command that applies the patch, or "" if there is no patch or the assessment ran in place.
 
-    It needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
+    The command needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
     """
     if not assessment.patch_file or assessment.in_place:
         return ""

@@ -16,7 +16,7 @@ _INTRODUCED_COMMAND: Final = re.compile(r"((?:\(\w+\) )?[A-Z][^'\"]*?:|\(\w+\)) 
 
 
 def diff_lines(diff: str) -> list[tuple[DiffLineKind, str]]:
-    """Return each line of one file's diff with its kind."""
+    """Split the diff of one file into ``(kind, line)`` pairs."""
     if not diff:
         return []
     lines: list[tuple[DiffLineKind, str]] = []

@@ -1,4 +1,4 @@
-"""The findings in the order of the report, each with its labels and its fix."""
+"""Sorts, numbers and labels an assessment's findings for the report."""
 
 from __future__ import annotations
 
@@ -16,13 +16,15 @@ class FindingEntry:
     """A finding as the report shows it.
 
     Attributes:
-        status: Whether it is confirmed, and by how many runs.
-        marks: The labels that apply: "accepted", "remaining risk" or "proposed by the simulation", and "by design".
-        same_fix_as: The number of an earlier finding with the same fix, under which the cost and the diff are
-            shown.
-        is_recommended: Whether the recommended change includes its fix.
-        is_recommendation: Whether the recommended change is exactly its fix, so that the diff is shown there.
-        _advice: The advice for a program, without what an earlier finding shows.
+        status: A phrase that states whether the finding is confirmed, and by how many runs.
+        marks: The finding's labels. It may have one of "accepted", "remaining risk" and "proposed by the
+            simulation", and may also have "by design".
+        same_fix_as: The number of an earlier finding with the same fix, or None. The fix's cost and diff are
+            shown only under that earlier finding.
+        is_recommended: Whether the recommended change includes this finding's fix.
+        is_recommendation: Whether the recommended change is exactly this finding's fix. The diff is then
+            shown under the recommended change.
+        _advice: The advice for the user's program, without the parts that an earlier finding shows.
     """
 
     number: int
@@ -38,7 +40,10 @@ class FindingEntry:
 
     @property
     def proof(self) -> str:
-        """Whether its fix is verified, in words. A part of the recommended change never ran by itself."""
+        """A phrase that states whether the finding's fix is verified.
+
+        A fix that is only a part of the recommended change was verified with the other parts, not by itself.
+        """
         remedy = self.finding.remedy
         if remedy is None or not remedy.verified:
             return "NOT verified"
@@ -65,7 +70,7 @@ def _title(finding: AssessedFinding) -> str:
 
 
 def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
-    """Return failing findings, then accepted ones, then suspected ones; in each group the most severe first."""
+    """Sort the findings: failing, then accepted, then suspected. Within each group, the most severe comes first."""
     kinds = list(FindingKind)
     return tuple(sorted(findings, key=lambda f: (f.status != "confirmed", f.accepted, kinds.index(f.kind))))
 
@@ -115,7 +120,7 @@ def _status(finding: AssessedFinding) -> str:
 
 
 def rerun_result(remedy: TriedRemedy) -> str:
-    """Return what the drill showed with a fix applied, or why it did not run."""
+    """Return the result of rerunning the drill with a fix, or the reason why it was not rerun."""
     if remedy.result:
         return sentence(remedy.result)
     measured = [] if remedy.acked_lost is None else [f"{count(remedy.acked_lost, 'write')} lost"]

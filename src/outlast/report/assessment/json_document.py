@@ -12,6 +12,6 @@ from outlast.report.assessment.summary import answer
 
 
 def document(assessment: Assessment) -> dict[str, JSON]:
-    """Return every field of an assessment, with its findings by severity and its answer as ``summary``."""
+    """Return all fields of an assessment, with the findings sorted by severity and an added ``summary`` sentence."""
     ordered = replace(assessment, findings=by_severity(assessment.findings))
     return document_of(ordered) | {"summary": answer(assessment)}

@@ -21,7 +21,7 @@ from outlast.report.junit import case_element, junit_xml, mark_skipped, suite_el
 
 
 def junit(assessment: Assessment) -> str:
-    """Return an assessment as one JUnit document. It is free of failures and errors only for a ``pass``."""
+    """Return an assessment as a JUnit document. It contains a failure or an error unless the verdict is ``pass``."""
     cases = [
         *_review_cases(assessment),
         *(_finding_case(entry, assessment) for entry in finding_entries(assessment)),
@@ -84,7 +84,8 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
     if finding.accepted:
         name += " (accepted)"
     if finding.accepted_by_name or finding.remaining_risk or is_simulated(finding, assessment):
-        return _skipped("assess.findings", name, "\n".join(lines))  # it did not pass, but decides nothing
+        # report it as skipped, because it did not pass but does not affect the verdict
+        return _skipped("assess.findings", name, "\n".join(lines))
     return case_element("assess.findings", name, None, Verdict.FAIL if entry.fails else Verdict.PASS, lines)
 
 

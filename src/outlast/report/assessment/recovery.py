@@ -12,7 +12,7 @@ from outlast.report.assessment.wording import count, seconds
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCell:
-    """One cell of the table. ``met`` is None if it was not judged against an objective."""
+    """A cell of the table. ``met`` is whether the value met its objective, or None if it was not judged."""
 
     text: str
     met: bool | None
@@ -20,14 +20,14 @@ class RecoveryCell:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryRow:
-    """One tested failure.
+    """The table row for one tested failure.
 
     Attributes:
-        footnote: The letter of the footnote on its downtime, or "".
+        footnote: The letter of the footnote on the failure's downtime, or "".
         two_writers: How long two primaries accepted writes, or "" if they never did.
         findings: The numbers of the confirmed findings that this failure led to.
-        failed: Whether it missed an objective, had two writers, or led to a finding that fails the assessment.
-            That is false for an accepted failure.
+        failed: Whether the failure missed an objective, caused a split brain, or led to a finding that fails
+            the assessment. This is always False if the user accepted the failure.
     """
 
     failure: TestedFailure
@@ -41,7 +41,7 @@ class RecoveryRow:
 
 
 def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[RecoveryRow]:
-    """Return a row for each tested failure of the list, in the order of the assessment.
+    """Return a row for each tested failure, in order, except for the drills that the simulation proposed.
 
     Args:
         windows: Whether to show the time span of the lost writes next to their count.

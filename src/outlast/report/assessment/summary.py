@@ -36,7 +36,7 @@ _ENDED_EARLY: Final = {
 
 
 def answer(assessment: Assessment) -> str:
-    """Return the result in one sentence, and what it covers if that is not the whole list."""
+    """Return the result in a sentence or two. If only some failures were selected, begin with that limitation."""
     if not assessment.not_selected:
         return _result(assessment)
     if not assessment.only:
@@ -97,7 +97,7 @@ def _counted_exceptions(assessment: Assessment) -> str:
 
 
 def _survival(assessment: Assessment) -> Iterator[str]:
-    """Yield the clauses on what a cluster that passed has survived, and what it has not."""
+    """Yield the clauses of a passing verdict: how many failures the cluster survived, and the longest downtime."""
     tested = listed_failures(assessment)
     excepted = [*remaining_risks(assessment), *accepted_failures(assessment)]
     survived = [failure for failure in tested if failure not in excepted]
@@ -113,7 +113,8 @@ def _survival(assessment: Assessment) -> Iterator[str]:
         qualifiers.append("data loss that your RPO accepts")
     qualifier = listed([words for words in qualifiers if words])
     yield f"{text}, with {qualifier}" if qualifier else text
-    if any(map(is_intended_wait, allowed)):  # only in the assessments that older versions stored
+    # this occurs only in assessments that older versions of Outlast stored
+    if any(map(is_intended_wait, allowed)):
         yield "by design, writes stop while the primary cannot reach a standby"
     longest_s = longest_judged_s(survived)
     if longest_s is not None:
@@ -123,7 +124,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
 
 
 def _remarks(assessment: Assessment) -> Iterator[str]:
-    """Yield the clauses on what does not decide the verdict."""
+    """Yield clauses about results that do not affect the verdict: review warnings and simulation findings."""
     if warnings := counted(assessment.review, "warning"):
         yield f"the review found {warnings}"
     simulated = [finding for finding in assessment.findings if is_simulated(finding, assessment)]
@@ -161,7 +162,7 @@ def _fixes(fixed: int, total: int) -> str:
 
 
 def early_end(assessment: Assessment) -> str:
-    """Return why the results are incomplete, or "". Any further lines are the steps of a repair."""
+    """Return why the results are incomplete, or "". Lines after the first are steps to repair the cluster."""
     reasons = [_ENDED_EARLY.get(assessment.ended, "")]
     if assessment.stopped:
         lead = (
@@ -176,7 +177,7 @@ def early_end(assessment: Assessment) -> str:
 
 
 def unverified_advice(assessment: Assessment) -> str:
-    """Return what to do with a change that is not verified."""
+    """Return advice on how to verify a recommended change that the assessment did not verify."""
     if assessment.in_place:
         return (
             "Follow the steps that outlast report prints, and assess again. The report then shows each failure before "
@@ -188,7 +189,7 @@ def unverified_advice(assessment: Assessment) -> str:
 
 
 def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:
-    """Return what was not tested, grouped so that each reason is given once."""
+    """Return the untested items, grouped by the reason why they were not tested."""
     groups: dict[str, list[str]] = {}
     for item in assessment.not_tested:
         groups.setdefault(item.reason, []).append(item.what)
@@ -196,7 +197,7 @@ def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:
 
 
 def simulation_note(assessment: Assessment) -> str:
-    """Return how much was simulated, and what that proves."""
+    """Return a note on how many scenarios were simulated, which adds that they do not affect the verdict."""
     effort = assessment.simulated
     if effort is None or not effort.scenarios:
         return "Nothing was simulated."

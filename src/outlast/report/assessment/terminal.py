@@ -1,4 +1,4 @@
-"""An assessment for a terminal."""
+"""Prints an assessment's report on a terminal."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "remove
 
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
-    """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
+    """Print an assessment. ``verbose`` adds timelines, the diff of each fix, and the commands for reruns."""
     out = _overview(console, assessment, verbose)
     _recommendation(out, assessment, verbose)
     add_review(out, assessment.review)
@@ -68,7 +68,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
 
 
 def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
-    """Print one screen with the result and what did not pass, followed by the patch.
+    """Print a short summary with the verdict and the failures that did not pass, followed by the patch.
 
     Args:
         reference: The argument with which ``outlast report`` finds the assessment.
@@ -83,7 +83,11 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
 
 
 def _program_summary(console: Console, assessment: Assessment) -> Lines:
-    """A program's list is short, and its advice is of no use if it is cut off, so nothing is left out."""
+    """Return the summary for an assessment of the user's program.
+
+    It is not shortened to one screen, because such an assessment tests few failures and truncated advice
+    would be useless.
+    """
     out = Lines(console, 3, LABEL_WIDTH)
     out.width = min(out.width, WIDTH_MAX)
     add_headline(out, assessment)
@@ -100,11 +104,16 @@ def _program_summary(console: Console, assessment: Assessment) -> Lines:
 
 
 def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) -> None:
-    """Add the diffs. The steps for running hosts can fill many screens, so they are added only if there is no diff."""
+    """Add the recommended change's diffs, or its manual steps if it has no diff.
+
+    The steps for running hosts can fill many screens, so after a diff the summary normally refers to the full
+    report for them.
+    """
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
-    if steps_of(changes) and not assessment.place:  # in place, "Next" says that
+    # for an in-place assessment, the "Next" field already refers to the steps
+    if steps_of(changes) and not assessment.place:
         out.field(
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
         )
@@ -114,7 +123,7 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     _diffs(out, changes, verbose=False)
     if (
         assessment.place and not assessment.in_place
-    ):  # a copy's steps are short, and may hold a part of the fix
+    ):  # if a copy of the cluster was assessed, the steps are short and may contain part of the fix
         _steps(out, changes)
 
 
@@ -249,7 +258,8 @@ def _diffs(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
 def _steps(out: Lines, changes: Sequence[ConfigChange]) -> None:
     for text, command in steps_of(changes):
         out.prose(text, lead=_BULLET)
-        if "\n" in command:  # an indent would change its here-documents
+        # do not indent a multi-line command, because that would change its here-documents
+        if "\n" in command:
             for line in command.split("\n"):
                 out.line((line, ""))
         elif command:
@@ -257,7 +267,7 @@ def _steps(out: Lines, changes: Sequence[ConfigChange]) -> None:
 
 
 def _several(items: Sequence[str], verbose: bool) -> str:
-    """Join a list into one text. Unless ``verbose`` is set, items beyond about two lines are only counted."""
+    """Join items with semicolons. Unless ``verbose`` is set, show about two lines of items and count the rest."""
     lengths = accumulate(len(item) + 2 for item in items)
     shown = len(items) if verbose else max(1, sum(length <= _LIST_CHARS_MAX for length in lengths))
     more = [f"and {len(items) - shown} more"] if len(items) > shown else []
@@ -274,8 +284,8 @@ def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
             out.line((f"     {line}", "dim"))
     if assessment.not_tested:
         out.heading("Not tested")
-    # Without a finding, the reasons explain the verdict. After a failure, long reasons would distract from
-    # the fix.
+    # If the verdict is not "fail", show all reasons, because they explain the verdict. If it is "fail", omit
+    # long reasons, which would distract from the fix.
     is_brief = assessment.verdict == "fail" and not verbose
     unexplained: list[str] = []
     for reason, items in untested_by_reason(assessment).items():

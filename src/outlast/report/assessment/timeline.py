@@ -14,7 +14,7 @@ _MARKER_PERCENT: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class TimelineMarker:
-    """An event's place in its lane: ``left`` in percent, and its row among markers that would overlap."""
+    """An event's marker in a lane. ``left`` is its position in percent, and ``row`` separates overlapping markers."""
 
     number: int
     left: float

@@ -31,7 +31,7 @@ listed = joined
 
 
 def assignments(settings: Mapping[str, object]) -> list[str]:
-    """Return settings as ``KEY=VALUE``, as ``--set`` takes them."""
+    """Format settings as the ``KEY=VALUE`` arguments of ``--set``."""
     return [
         f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
     ]

@@ -1,4 +1,4 @@
-"""Axes and SVG paths for charts. A path is drawn once for its entire frame, and the page stretches it to zoom."""
+"""Axes and SVG paths for charts. Each path covers the chart's whole period, and the page zooms by stretching it."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class TimeFrame:
         return end_s >= self.start_s and start_s <= self.end_s
 
     def units(self, at_s: F64) -> F64:
-        """Convert times to a path's horizontal units."""
+        """Convert times to horizontal SVG coordinates, which run from 0 to ``X_UNITS`` across the frame."""
         return (at_s - self.start_s) / self.seconds * X_UNITS
 
 
@@ -59,7 +59,7 @@ class Scale:
         return (value - self.low) / (self.high - self.low)
 
     def units(self, values: F64) -> F64:
-        """Return values in a path's vertical units, which grow downwards."""
+        """Convert values to vertical SVG coordinates, which run from 0 at the top to ``Y_UNITS`` at the bottom."""
         if self.log:
             span = math.log(self.high) - math.log(self.low)
             shares = (np.log(np.maximum(values, self.low)) - math.log(self.low)) / span
@@ -91,7 +91,7 @@ def step_area(frame: TimeFrame, scale: Scale, start_s: float, width_s: float, to
 
 
 def step_line(frame: TimeFrame, scale: Scale, start_s: float, width_s: float, values: F64) -> str:
-    """Return a path along a step curve over buckets, broken where there is no value."""
+    """Return the SVG path of a step curve with one value for each time bucket. A NaN leaves a gap."""
     parts, drawing = [], False
     edges = _edges(frame, start_s, width_s, len(values))
     heights = scale.units(np.nan_to_num(values, nan=scale.low))
@@ -103,7 +103,7 @@ def step_line(frame: TimeFrame, scale: Scale, start_s: float, width_s: float, va
 
 
 def line(frame: TimeFrame, scale: Scale, at_s: F64, values: F64, gap_s: float) -> str:
-    """Return a path through points, broken where two are further apart than gap_s."""
+    """Return an SVG path through the points, with a gap wherever they are more than ``gap_s`` apart."""
     if not len(at_s):
         return ""
     x, y = frame.units(at_s), scale.units(values)

@@ -12,7 +12,7 @@ from outlast.report.statistics import wilson
 
 @dataclass(frozen=True, slots=True)
 class Strip:
-    """A range on a scale, with a mark inside it. All three positions are in percent of the scale's width."""
+    """A horizontal range bar with a marker inside it. All three positions are in percent of the scale's width."""
 
     low: float
     mark: float

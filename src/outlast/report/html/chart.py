@@ -1,8 +1,8 @@
 """The chart of a run: what the clients saw, the nodes' roles, and the faults, on one time axis.
 
-All positions are in percent of the frame, so that the page can zoom by widening a single element. The chart
-is readable without colour, because it also distinguishes things by texture, by label or by position. For
-example, acknowledged operations are above the axis, and failed and unknown ones are below it.
+All positions are in percent of the chart's width, so that the page can zoom by widening a single element. The
+chart is readable without colour, because it also distinguishes things by texture, by label or by position.
+For example, acknowledged operations are above the axis, and failed and unknown operations are below it.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ from outlast.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
 FINE_TIMES: Final = 10
-"""How many times more buckets the curves may have when the user zooms in."""
+"""The factor by which the high-resolution curves, shown when the user zooms in, may have more buckets."""
 
 FINE_SERIES_OPS: Final = 4.0
-"""The fine curves are drawn only if their buckets hold at least this many operations on average."""
+"""The minimum average number of operations per bucket for which the high-resolution curves are drawn."""
 
 LAG_GAP_S: Final = 2.6
 
@@ -59,7 +59,7 @@ _KEY: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Curve:
-    """A curve, as an SVG path over the entire frame.
+    """A curve, as an SVG path that spans the chart's whole period.
 
     Attributes:
         fine: The same curve at a higher resolution, for when the page is zoomed in, or "" if there is none.
@@ -134,7 +134,7 @@ def run_chart(data: ChartData) -> Chart:
 
 
 def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, curves: bool) -> Chart:
-    """Return the chart of a period of the run. It has the lanes and, if ``curves`` is set, the throughput."""
+    """Return the chart of a part of the run, with the node lanes and, if ``curves`` is set, the throughput."""
     margin_s = max(0.2, (end_s - start_s) * 0.12)
     frame = TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
     return _chart(data, ident, frame, whole=False, curves=curves)

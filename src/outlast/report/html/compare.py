@@ -76,12 +76,13 @@ class Dot:
 
 @dataclass(frozen=True, slots=True)
 class SpreadRow:
-    """One row of a dot plot, with the runs of one kind.
+    """A row of a dot plot, for the runs that have the same drill, system, profile, sync mode and versions.
 
     Attributes:
-        low: The position of the minimum, in percent. ``middle`` and ``high`` are those of the median and the
-            maximum.
-        words: The same three values as text.
+        low: The position of the minimum, in percent.
+        middle: The position of the median, in percent.
+        high: The position of the maximum, in percent.
+        words: The median, minimum and maximum as text.
     """
 
     kind: str
@@ -94,7 +95,7 @@ class SpreadRow:
 
 @dataclass(frozen=True, slots=True)
 class Spread:
-    """A dot plot of one figure over all runs, with a row for each kind of run.
+    """A dot plot of one measurement over all runs, with a row for each group of runs that have the same setup.
 
     Attributes:
         ticks: The ticks of the shared scale, as (position in percent, label) pairs.
@@ -112,7 +113,7 @@ def compare_page(runs: Iterable[StoredRun]) -> str:
 
 
 def comparison_values(runs: Iterable[StoredRun]) -> dict[str, object]:
-    """Return what the template of a comparison needs. O(ops)."""
+    """Return the variables for the comparison page's template. O(operations)."""
     kept = [_keep(history, document, folder) for (history, document), folder in runs]
     end_s = max(side.data.end_s for side in kept)
     differing = _differing(kept)

@@ -23,8 +23,8 @@ from outlast.report.html.series import OpTimes
 OPS_MAX: Final = 120_000
 """The maximum number of operations that a page embeds.
 
-It keeps the page of a run with a million operations small enough to send by email. The run's directory has
-all of them.
+The limit keeps the page of a run with a million operations small enough to send by email. The run's directory
+still has all operations.
 """
 
 NEAR_S: Final = 1.0
@@ -37,8 +37,8 @@ class EmbeddedFile:
     """A file that is embedded in the page.
 
     Attributes:
-        data: Its contents, compressed with gzip and then encoded as base64.
-        bytes: Its uncompressed size.
+        data: The file's contents, compressed with gzip and then encoded as base64.
+        bytes: The file's uncompressed size.
     """
 
     ident: str
@@ -57,9 +57,9 @@ def embed(ident: str, file_name: str, about: str, content: bytes) -> EmbeddedFil
 def ops_file(history: History, times: OpTimes, moments_s: list[float]) -> EmbeddedFile:
     """Return the operations as a CSV file. O(n).
 
-    If there are more than ``OPS_MAX``, they are chosen in this order: lost ones and those with an unknown
-    outcome, those near ``moments_s``, failed ones, and the rest. The first group that does not fit is sampled
-    evenly.
+    If there are more than ``OPS_MAX`` operations, they are selected in this order of priority: lost
+    operations and those with an unknown outcome, operations near ``moments_s``, failed operations, and the
+    rest. The first group that does not fit is sampled evenly.
 
     Args:
         moments_s: The times of notable events. Only the first 50 are used.
@@ -99,7 +99,7 @@ def ops_file(history: History, times: OpTimes, moments_s: list[float]) -> Embedd
 
 
 def observations_file(history: History) -> EmbeddedFile:
-    """Return the observations as CSV."""
+    """Return the results of the node and DCS probes as a CSV file."""
     lines = io.StringIO()
     writer = csv.writer(lines, lineterminator="\n")
     if history.observations:

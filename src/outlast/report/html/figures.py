@@ -1,4 +1,4 @@
-"""The tiles of a run's page, and the phases of its outage beside the downtime that its settings allow."""
+"""Builds the tiles with a run's main measurements, and the breakdown of its outage into phases, for the HTML page."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ from outlast.report.run_report import RunReport
 from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
-"""The checks behind the three main figures."""
+"""Maps each of the three main measurements to the name of the check that judges it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """A tile that shows one figure.
+    """A tile on the page that shows one measurement.
 
     Attributes:
-        name: Its key in the run's JSON.
-        value: Its value in the JSON, or None if it was not measured.
+        name: The measurement's key in the run's JSON.
+        value: The value in the JSON, or None if it was not measured.
         text: The value, formatted for display.
         about: An explanation of the value.
-        limit: For example ``at most 30 s``, or "".
+        limit: The limit as text, such as ``at most 30 s``, or "".
         share: The fraction of the limit that the value uses, from 0 to 1, or None.
-        verdict: The verdict of its check, or "".
-        leading: Whether it belongs at the top of the page.
+        verdict: The verdict of the check that judges the value, or "".
+        leading: Whether the tile belongs at the top of the page.
     """
 
     name: str
@@ -48,7 +48,7 @@ class Figure:
 
 
 def figures(run: RunReport) -> list[Figure]:
-    """Return a run's tiles, the leading ones first. Among those, what was not measured comes last."""
+    """Return a run's tiles. The top-of-page tiles come first, with measured values before unmeasured ones."""
     summary = summarize(run)
     leading = [
         _stated("acked_lost", run.acked_lost, summary.data_loss, run.check("lost_writes")),
@@ -85,7 +85,7 @@ def _stated(name: str, value: float | None, statement: Statement, check: CheckRe
 
 
 def _anomalies(checks: Sequence[CheckResult]) -> Iterator[Figure]:
-    """Yield a tile for each other check that found anomalies."""
+    """Yield a tile for each check that found anomalies, except for the checks behind the main measurements."""
     for check in checks:
         if check.name in (*FIGURE_CHECKS.values(), "restorable") or not check.anomalies:
             continue

@@ -1,4 +1,4 @@
-"""The lanes of a chart: each node's role, faults and lost writes, and which node was the leader."""
+"""The lanes (horizontal tracks) of a chart: each node's role, faults and lost writes, and which node was the leader."""
 
 from __future__ import annotations
 
@@ -26,8 +26,9 @@ class Bar:
     """A labelled period in a lane.
 
     Attributes:
-        left: Its start, in percent of the frame's width. ``width`` has the same unit.
-        row: Its row within the lane. Row 0 is the main one.
+        left: The start of the period, in percent of the chart's width.
+        width: The length of the period, in percent of the chart's width.
+        row: The bar's row within the lane. Row 0 is the main row.
     """
 
     left: float
@@ -157,7 +158,7 @@ def _fault_bar(frame: TimeFrame, number: int, fault: FaultRecord, start_s: float
 
 
 def _fault_label(fault: FaultRecord) -> str:
-    """Return ``process_kill (manager)``: the fault, and the process or the variant if it has one."""
+    """Return a fault's name with its process or variant, if any, such as ``process_kill (manager)``."""
     which = fault.params.get("process") or fault.params.get("kind")
     return f"{fault.fault} ({which})" if which else fault.fault
 
@@ -168,7 +169,7 @@ def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
 
 
 def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
-    """Return the lane that shows all faults, or () if no fault is in the frame."""
+    """Return a tuple with the lane that shows all faults, or () if no fault overlaps the chart's period."""
     bars = []
     for number, fault in enumerate(data.history.faults, 1):
         start_s, end_s = _fault_times(data, fault)
@@ -191,7 +192,7 @@ def _packed(bars: list[Bar], first_row: int) -> list[Bar]:
 
 
 def fault_bars(data: ChartData, frame: TimeFrame) -> list[Bar]:
-    """Return the times in which faults were in effect, to be shaded."""
+    """Return the bars that shade the periods in which faults were active, for the first ``BANDS_MAX`` faults."""
     bands = []
     for number, fault in enumerate(data.history.faults[:BANDS_MAX], 1):
         start_s, end_s = _fault_times(data, fault)
@@ -201,7 +202,7 @@ def fault_bars(data: ChartData, frame: TimeFrame) -> list[Bar]:
 
 
 def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
-    """Return the moments at which a node became primary."""
+    """Return a zero-width bar for each moment at which a node became primary."""
     marks = []
     for node in node_names(data.history):
         led = 0
@@ -216,7 +217,7 @@ def promotions(data: ChartData, frame: TimeFrame) -> list[Bar]:
 
 
 def after_workload(data: ChartData, frame: TimeFrame) -> Bar | None:
-    """Return the idle period after the workload ended, or None if it is a negligible part of the frame."""
+    """Return the idle period after the workload ended, or None if it is a negligible part of the chart."""
     if not data.history.end_ns:
         return None
     end_s = seconds_in(data.history, data.history.end_ns)

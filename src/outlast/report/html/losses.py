@@ -15,18 +15,18 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class LossGroup:
-    """Lost writes of one workload that have the same node, timeline and cause.
+    """A group of lost writes of one workload that have the same node, timeline and cause.
 
     Attributes:
-        node: The node that acknowledged them, or "" if that is unknown.
-        ops: Their indexes in the history, in the order in which they were acknowledged.
-        first_s: When the first was acknowledged.
-        last_s: When the last was acknowledged.
-        branched_at: The LSN at which the surviving timeline branched off from theirs, or "" if that is
-            unknown.
+        node: The node that acknowledged the writes, or "" if that is unknown.
+        ops: The writes' indexes in the history, in the order in which they were acknowledged.
+        first_s: When the first write was acknowledged.
+        last_s: When the last write was acknowledged.
+        branched_at: The LSN at which the surviving timeline branched off from the writes' timeline, or "" if
+            that is unknown.
         why: A clause that explains the cause.
         where: A clause that states which nodes, if any, still have the data of the first write.
-        local: Whether the server warned that they were committed only locally.
+        local: Whether the server warned that the writes were committed only locally.
     """
 
     workload: str
@@ -43,7 +43,7 @@ class LossGroup:
     where: str
     local: bool
     of_acked: int
-    """How many operations that node acknowledged on that timeline, from the first lost write onwards."""
+    """The number of operations that ``node`` acknowledged on ``timeline``, from the first lost write onwards."""
 
     @property
     def on_timeline(self) -> str:

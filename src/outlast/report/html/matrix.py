@@ -43,7 +43,7 @@ class MatrixCell:
 
 @dataclass(frozen=True, slots=True)
 class MatrixRow:
-    """A system's cells, by profile."""
+    """A row of a drill's table: one system, with a cell for each profile."""
 
     system: str
     sync: str
@@ -52,7 +52,7 @@ class MatrixRow:
 
 @dataclass(frozen=True, slots=True)
 class MatrixBlock:
-    """A drill's rows."""
+    """The table for one drill, with a row for each system."""
 
     drill: str
     title: str

@@ -22,7 +22,10 @@ from outlast.report.operator_actions import action_reports
 MOMENTS_MAX: Final = 80
 SAID_MAX: Final = 12
 _ORDER: Final = {"fault": 0, "loss": 2}
-"""The order of events in the same hundredth of a second. A fault is listed before its consequences."""
+"""The sort rank of events in the same hundredth of a second, by kind. Other kinds have rank 1.
+
+This lists a fault before its consequences.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,14 +39,14 @@ class NarrativeEvent:
 
 @dataclass(frozen=True, slots=True)
 class RoleNames:
-    """A kind of system's terms for its roles, and for the counter that a promotion increments."""
+    """The terms that a system uses for its two roles, and for the counter that each promotion increments."""
 
     primary: str
     standby: str
     timeline: str
 
     def of(self, role: str) -> str:
-        """Translate a role as the probes record it into this system's term."""
+        """Translate the role ``primary`` or ``standby`` into this system's term. Other roles are unchanged."""
         return {"primary": self.primary, "standby": self.standby}.get(role, role)
 
 
@@ -52,7 +55,7 @@ CONSENSUS_ROLES: Final = RoleNames("leader", "follower", "term")
 
 
 def gaps(history: History) -> dict[str, Gap]:
-    """Return the longest outage of each workload that the final read covers and that has an acknowledged write."""
+    """Return the longest outage of each workload, except those without a final read or an acknowledged write."""
     names = [name for name in history.ops.f_names if final_values(history, name) is not None]
     return {name: longest_gap(history, name) for name in names if acks_of(history, name).any()}
 
@@ -215,10 +218,10 @@ def _change(node: str, before: Stretch, now: Stretch, led: int, names: RoleNames
 
 
 def _followers(history: History, end_s: float, names: RoleNames) -> Iterator[NarrativeEvent]:
-    """Yield one event for each timeline, which names the standbys that switched to it.
+    """Yield one event for each timeline, which names the standbys that switched to that timeline.
 
-    A standby that has lost its connection reports the timeline of its last restart point until it reconnects.
-    It has not really gone back, so only a timeline newer than any it has reported counts as a switch.
+    A disconnected standby reports the timeline of its last restartpoint, which may be older than its real
+    timeline. So only a timeline that is newer than any that the standby has reported counts as a switch.
     """
     came: dict[int, list[tuple[float, str]]] = {}
     for node in node_names(history):

@@ -65,7 +65,7 @@ _SUBJECTS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class EvidenceItem:
-    """A piece of evidence: its sentence, its ops as rows of a table, and a picture where one helps."""
+    """A piece of a check's evidence: a message, the operations involved as table rows, and an optional diagram."""
 
     message: str
     ops: tuple[dict[str, JSON], ...] = ()
@@ -75,7 +75,7 @@ class EvidenceItem:
 
 @dataclass(frozen=True, slots=True)
 class CheckSection:
-    """A check's result as the page shows it. ``more`` is the number of cases that are not shown."""
+    """A check's result as the page shows it. ``more`` is the number of violations that are not shown."""
 
     name: str
     title: str
@@ -262,7 +262,7 @@ def _title(check: str) -> str:
 
 
 def _sentence(clause: str) -> str:
-    """Return a clause as a sentence. A setting or a node's name at its start keeps its spelling."""
+    """Return a clause as a sentence. A first word that looks like a setting or a node name is not capitalised."""
     first = clause.partition(" ")[0]
     is_word = first.isalpha() and first != "fsync"
     return f"{clause[:1].upper() if is_word else clause[:1]}{clause[1:].rstrip('.')}."

@@ -40,11 +40,12 @@ class Vertex:
 
 @dataclass(frozen=True, slots=True)
 class Arrow:
-    """A dependency between two transactions.
+    """An arrow that shows a dependency between two transactions.
 
     Attributes:
         path: The SVG path of the arrow.
-        x: With ``y``, the position of its label.
+        x: The horizontal position of the arrow's label.
+        y: The vertical position of the arrow's label.
         kind: The type of dependency, such as ww, wr or rw.
         why: The reason for the dependency.
     """
@@ -115,9 +116,10 @@ class Interval:
     """An operation, drawn from its invocation to its completion.
 
     Attributes:
-        left: Its start, in percent of the diagram's width. ``width`` has the same unit.
-        kind: ``culprit`` for the operation that cannot be linearized, ``open`` for one that is concurrent
-            with it, or ``before`` for an earlier one.
+        left: The invocation time, in percent of the diagram's width.
+        width: The duration, in percent of the diagram's width.
+        kind: ``culprit`` for the operation that cannot be linearized, ``open`` for an operation that is
+            concurrent with the culprit, or ``before`` for an earlier operation.
     """
 
     op: int
@@ -130,10 +132,10 @@ class Interval:
 
 @dataclass(frozen=True, slots=True)
 class IntervalPicture:
-    """The operations around one that cannot be linearized, with a row for each client.
+    """A diagram of an operation that cannot be linearized and of its neighbours, with a row for each client.
 
     Attributes:
-        key: The object that they access, or "" if the evidence names none.
+        key: The object that the operations access, or "" if the evidence names none.
     """
 
     rows: tuple[tuple[str, tuple[Interval, ...]], ...]
@@ -144,7 +146,7 @@ class IntervalPicture:
 
 
 def interval_picture(history: History, details: Mapping[str, JSON]) -> IntervalPicture | None:
-    """Return the picture of a linearizability checker's evidence; None when it is of another kind."""
+    """Return the diagram of a linearizability violation, or None if the evidence is from another kind of checker."""
     culprit = details.get("op")
     if "linearizable_prefix_ops" not in details or not isinstance(culprit, int):
         return None
@@ -194,7 +196,7 @@ def op_words(ops: Ops, index: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class BranchPicture:
-    """The point at which the surviving timeline branched off from one with lost writes.
+    """A diagram of the point at which the surviving timeline branched off from a timeline with lost writes.
 
     Attributes:
         branched_at: The LSN of the branch.
@@ -232,7 +234,7 @@ def branch_picture(history: History, group: LossGroup) -> BranchPicture | None:
 
 
 def op_row(history: History, index: int) -> dict[str, JSON]:
-    """Return an op as a table shows it."""
+    """Return an operation as a row of an evidence table."""
     ops = history.ops
     origin_ns = history.start_ns or int(ops.invoke_ns[0])
     done = int(ops.complete_ns[index])

@@ -56,7 +56,7 @@ def op_times(history: History) -> OpTimes:
 def _probes(history: History) -> Mask:
     """Return the mask of probe operations, which Outlast sends to fixed nodes.
 
-    The curves omit them, because standbys refuse them all the time and their success does not end an outage.
+    The charts omit probes, because standbys always refuse them and a successful probe does not end an outage.
     """
     ops = history.ops
     probes = np.zeros(len(ops), dtype=np.bool_)

@@ -65,7 +65,8 @@ def write_html(path: Path, text: str) -> None:
     """Write rendered HTML to a file. Raises ConfigError if the file cannot be written."""
     check_page_file(path)
     try:
-        if path.is_symlink() or (path.exists() and not path.is_file()):  # such as /dev/stdout
+        # a symlink or a special file, such as /dev/stdout, must be written in place
+        if path.is_symlink() or (path.exists() and not path.is_file()):
             path.write_text(text, encoding="utf-8")
         else:
             write_atomic(path, text)
