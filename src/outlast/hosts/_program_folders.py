@@ -15,7 +15,8 @@ PROGRAM_PATHS: ContextVar[tuple[str, ...]] = ContextVar("program_paths", default
 def program_folders() -> list[Path]:
     """Return the directories to mount into a container for the user's program.
 
-    For a bin, sbin or shims directory, its parent (the installation prefix) is returned instead.
+    For a bin, sbin or shims directory, its parent (the installation prefix) is returned instead. System
+    directories and top-level directories are left out.
     """
     found = [Path(path).resolve() for path in PROGRAM_PATHS.get() if os.access(path, os.F_OK)]
     folders = (path if path.is_dir() else path.parent for path in found)
@@ -28,7 +29,7 @@ def program_folders() -> list[Path]:
 
 
 def hidden_folders() -> tuple[str, ...]:
-    """Return the directories of the user's program, such as /tmp/shop, that a lab would otherwise hide."""
+    """Return the directories of the user's program, such as /tmp/shop, that a lab's private mounts would hide."""
     places = [
         place
         for path in PROGRAM_PATHS.get()

@@ -1,4 +1,4 @@
-"""Per-lab passwd and group files, in which the uid that servers run as is named ``postgres``.
+"""Per-lab passwd and group files, which give the name ``postgres`` to the uid that runs the servers.
 
 initdb refuses to run under a uid that has no name, and pg_autoctl connects as the operating system user. On
 the machine itself, that uid may not exist or may belong to a different user. All other accounts are copied

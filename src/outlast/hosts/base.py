@@ -58,14 +58,17 @@ class PublishedPort:
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """A program to start on a host, under a ``name`` such as ``patroni``.
+    """A program to start on a host.
 
     Attributes:
-        argv: Its arguments. No shell is used.
+        name: The name by which the program is signalled and reported, such as ``patroni``.
+        argv: The command line. No shell is used.
         env: Variables to add to a minimal environment.
         uid: The user to run as, in a new user namespace. None means the lab's root.
-        module: Whether ``argv[0]`` is a function (``package.module:main``) to call in a fork of the host's init.
-        host_time: Whether it follows the host's own clock. A function starts faster without this.
+        module: Whether ``argv[0]`` names a Python function (``package.module:main``), which is called in a
+            fork of the host's init process.
+        host_time: Whether the program uses the host's simulated clock, if the host has one. A Python function
+            starts faster if this is false.
         log: The file for stdout and stderr, relative to the host's directory.
     """
 
@@ -149,7 +152,7 @@ class Disk(Protocol):
         ...
 
     async def set_pace(self, pace: DiskPace | None) -> None:
-        """Set the I/O limits, or remove them if ``pace`` is None. They survive a remount. Raises HostError."""
+        """Set the I/O limits, which survive a remount, or remove them if ``pace`` is None. Raises HostError."""
         ...
 
     def volume(self, name: str) -> Disk:
@@ -191,7 +194,7 @@ class Clock(Protocol):
         ...
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Step the clock to an offset from the machine's, then let it drift by ``pace - 1`` seconds per second."""
+        """Set the clock ``offset_s`` ahead of the machine's clock, and make it run at ``pace`` times normal speed."""
         ...
 
 
@@ -225,7 +228,7 @@ class Host(Protocol):
 
     @property
     def memory(self) -> Memory | None:
-        """The controller of its programs' memory limits, or None if they are unsupported."""
+        """The controller of memory limits for the host's programs, or None if limits are unsupported."""
         ...
 
     @property
@@ -265,7 +268,10 @@ class Host(Protocol):
         ...
 
     async def plug(self, plugged: bool) -> None:
-        """Connect or silently disconnect the network. Raises HostError on connecting a host that is off."""
+        """Connect or disconnect the host's network link. While it is disconnected, packets are silently dropped.
+
+        Raises HostError on an attempt to connect a host that is off.
+        """
         ...
 
     @property
@@ -287,7 +293,7 @@ class Lab(Protocol):
 
     @property
     def runtime(self) -> str:
-        """The name of its runtime, such as ``netns``."""
+        """The name of the runtime that created the lab, such as ``netns``."""
         ...
 
     @property
@@ -312,7 +318,7 @@ class Lab(Protocol):
 
     @property
     def net(self) -> Net:
-        """The controller of network faults between its hosts."""
+        """The controller of network faults between the lab's hosts."""
         ...
 
     def lacks(self, ability: Ability) -> str | None:

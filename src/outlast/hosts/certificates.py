@@ -41,7 +41,7 @@ class Authority:
 
     def __init__(self, aliases: Iterable[str], pem: bytes | None = None) -> None:
         """Load the CA's key and certificate from ``pem``, or generate new ones if it is None."""
-        import trustme  # imported late: it is optional, and only labs with TLS should pay for the import
+        import trustme  # imported lazily: trustme is optional, and only labs with TLS need it
 
         self._ca = trustme.CA() if pem is None else trustme.CA.from_pem(pem, pem)
         self.aliases = tuple(aliases)
@@ -81,7 +81,7 @@ class Authority:
 
         Before version 15, libpq matches only DNS names.
         """
-        from cryptography import x509  # imported late: it is optional, like trustme
+        from cryptography import x509  # imported lazily: cryptography is optional
         from cryptography.hazmat.primitives import hashes, serialization
         from cryptography.hazmat.primitives.asymmetric import ec
 

@@ -1,8 +1,8 @@
 """Per-host disks that can lose power: an image file with ext4, loop-mounted on the host's directory.
 
 The image is created in the lab's directory before anything else, so that every leftover of a disk can be
-traced from it. A loop device is released with its last mount (autoclear). Mounts inside the lab disappear
-with the lab, and ``remove`` undoes those outside it.
+traced from that directory. A loop device is released with its last mount (autoclear). Mounts inside the lab
+disappear with the lab, and ``remove`` unmounts the mounts outside the lab.
 
 Power loss is simulated with ext4's shutdown ioctl. From that moment neither data nor journal reaches the
 device, so anything that was not synced is lost, and the next mount replays the journal. xfstests tests crash
@@ -31,7 +31,7 @@ from outlast.timeout_scaling import scaled
 
 FOLDER: Final = throttle.FOLDER
 SIZE_BYTES: Final = 2 * 1024**3
-"""The size of the file system. The image is sparse, so it takes up only as much space as has been written."""
+"""The size of each disk's file system, in bytes. The image is sparse, so only written data takes up space."""
 
 PROGRAMS: Final = ("losetup", "mkfs.ext4", "mount", "umount")
 OPTIONS: Final = "noatime,errors=remount-ro"
@@ -97,7 +97,11 @@ class LoopDisk:
         await asyncio.to_thread(self._stop)
 
     async def drop_unwritten(self) -> None:
-        """Copy the image for the next ``start``, then let the stalled writes drain into the old image."""
+        """Discard the writes that were stalled at ``stop``.
+
+        The image is copied for the next ``start`` first. The stalled writes then drain into the old image,
+        which is thrown away.
+        """
         if self._throttle.pace is not None:
             await self._keep()
             self._throttle.go_on(self._init)
@@ -149,8 +153,8 @@ class LoopDisk:
         if not self.is_stopped:
             return
         # Other hosts' namespaces still hold the dead mount, so mounting the same device would return the same
-        # dead file system. The kernel may also still write old buffers to that device. So a copy of the image
-        # is attached to a new device.
+        # dead file system. The kernel may also still write old buffers to that device. Therefore, attach a
+        # copy of the image to a new device.
         if not self._kept.exists():
             await self._keep()
         self._kept.rename(self._image)
@@ -191,7 +195,7 @@ class LoopDisk:
         return throttle.means()
 
     async def set_pace(self, pace: DiskPace | None) -> None:
-        """Set the I/O limits, or remove them if ``pace`` is None. They survive a remount. Raises HostError."""
+        """Set the I/O limits, which survive a remount, or remove them if ``pace`` is None. Raises HostError."""
         if pace is None:
             self._throttle.end()
         else:

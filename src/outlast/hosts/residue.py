@@ -93,10 +93,10 @@ def _held(census: Census) -> set[str]:
     The kernel reuses the number of a destroyed namespace for the next one that it creates, so two kinds of
     process are ignored:
 
-    - Processes that started after the census. If one belonged to the lab, it would have an older ancestor in
-      the lab.
-    - Processes that existed at the time of the census but were not the lab's. They may belong to another lab
-      that is just starting.
+    - Processes that started after the census. If such a process belonged to the lab, it would have an older
+      ancestor in the lab.
+    - Processes that existed at the time of the census but did not belong to the lab. They may belong to
+      another lab that is just starting.
     """
     held = set()
     for entry in Path("/proc").iterdir():

@@ -29,10 +29,16 @@ RUNTIMES: Final = (NETNS, DOCKER)
 class LabPlan:
     """The description from which a runtime creates a lab.
 
-    ``hosts`` and ``ports`` give the initial addresses and published ports, which a runtime may need early. The hosts
-    in ``disks_for`` and ``clocks_for`` get their own disk or wall clock. Every host may write to the ``shared``
-    directories. ``network``, ``container_names`` and ``image`` apply to containers, which by default have their
-    host's name and this machine's files.
+    Attributes:
+        hosts: The address of each initial host, for runtimes that need it early.
+        network: The name of the Docker network.
+        disks_for: The hosts that get their own disk.
+        clocks_for: The hosts that get their own wall clock.
+        shared: Subdirectories of the lab's directory that every host may write to.
+        ports: For each host, a mapping from its ports to the ports on the machine at which they are
+            published.
+        image: The container image. If None, containers use this machine's files.
+        container_names: The container name of each host. The default is the host's name.
     """
 
     subnet: str
@@ -53,7 +59,9 @@ class LabPlan:
 class OwnLab(Lab, Protocol):
     """A lab that Outlast created, and can release, reopen and destroy.
 
-    The names in ``ports_if_free`` are published on a free port if the requested one is in use.
+    Attributes:
+        ports_if_free: The names of published ports that fall back to a free port if the requested port is in
+            use.
     """
 
     ports_if_free: frozenset[str]
@@ -79,7 +87,7 @@ class OwnLab(Lab, Protocol):
         ...
 
     async def leftovers(self) -> list[str]:
-        """Return the resources, other than processes and files, that remain after it was destroyed."""
+        """Return the resources, other than processes and files, that remain after the lab was destroyed."""
         ...
 
     async def release(self) -> None:
@@ -97,7 +105,7 @@ class Runtime(Protocol):
     async def create(self, folder: Path, plan: LabPlan) -> OwnLab:
         """Create a lab in ``folder``, which must not exist.
 
-        Until the lab is released, it stops when this process exits.
+        The lab stops when this process exits, unless ``release`` has been called.
 
         Raises:
             UnavailableError: This machine or user cannot run such a lab.
@@ -106,7 +114,7 @@ class Runtime(Protocol):
         ...
 
     def open(self, folder: Path) -> OwnLab:
-        """Open an existing lab. Raises HostError if it does not answer."""
+        """Open an existing lab. Raises HostError if the lab does not respond."""
         ...
 
     def remains(self, folder: Path) -> OwnLab:
@@ -126,7 +134,7 @@ class AdoptsClusters(Runtime, Protocol):
         ...
 
     def system(self) -> System[Any]:
-        """Return the system that turns one of its labs into a cluster."""
+        """Return the system that builds a cluster object from one of this runtime's labs."""
         ...
 
 
@@ -139,7 +147,7 @@ def runtime(name: str) -> Runtime:
 
 
 def adopter(name: str) -> AdoptsClusters | None:
-    """Return the runtime of that name if it adopts the user's clusters, else None."""
+    """Return the named runtime if it represents existing clusters (see ``AdoptsClusters``), else None."""
     return None if name in _RUNTIMES else _ADOPTERS.get(name)
 
 

@@ -1,9 +1,9 @@
 """Throttles a host's disk, by setting limits on its loop device in the kernel's block I/O controller.
 
-A limit belongs to the device number. It remains after the device is detached, and applies to the next file
-that is attached there. Three things guard against stale limits: the device is recorded in the lab's directory
-before it gets a limit, destroying the lab removes the recorded limits, and every device that is attached for
-a lab is first cleared of limits left by others.
+A limit belongs to the device number. The limit remains after the device is detached, and applies to the next
+file that is attached there. Three things guard against stale limits: the device is recorded in the lab's
+directory before it gets a limit, destroying the lab removes the recorded limits, and every device that is
+attached for a lab is first cleared of limits left by other labs.
 
 In cgroup v1, limits are not inherited, so they are set both on the root group, which holds the kernel
 threads, and on the host's group. In cgroup v2, they are inherited but the root group cannot have any, so they
@@ -39,7 +39,7 @@ STALLED: Final = DiskPace(write_iops=1)
 V2_FILE: Final = "io.max"
 V2_KEYS: Final = {"write_iops": "wiops", "read_iops": "riops", "write_bps": "wbps", "read_bps": "rbps"}
 V2_LEAST: Final = 2
-"""The kernel refuses a limit of 1 in io.max."""
+"""The smallest limit that can be written to io.max. The kernel rejects a limit of 1."""
 
 
 def means() -> str:
@@ -159,7 +159,7 @@ def devices(lab_folder: Path) -> frozenset[str]:
 
 
 def left(devices: Iterable[str], lab_folder: Path) -> list[str]:
-    """Describe the limits that remain on a lab's former devices, except devices that others have since reused."""
+    """Describe the limits that remain on a lab's former devices, skipping devices that now back other files."""
     return [
         f"{path.name.removeprefix('blkio.throttle.')} {value} on block device {device}"
         for device in sorted(devices)

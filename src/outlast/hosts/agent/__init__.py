@@ -5,6 +5,6 @@
 The runtime starts the agent. The agent (`serve`) is process 1, or "init", of its host, and it starts, signals
 and reaps programs. A lab also has an agent of its own, with two helper processes:
 
-- The gate (`gate`) is a port forwarder, which connects clients on the machine to addresses in the lab.
-- The wires process (`rule_table`) manages the lab's network and holds the rules of network faults.
+- The port forwarder, or "gate" (`port_forwarder`), connects clients on the machine to addresses in the lab.
+- The network helper, or "wires" process (`rule_table`), manages the lab's network and holds its fault rules.
 """

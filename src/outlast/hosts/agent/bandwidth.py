@@ -15,7 +15,7 @@ from outlast.net.rtnetlink import RtNetlink
 from outlast.net.ruleset import HTB_MAJOR, TrafficClass
 
 _ROOT: Final = HTB_MAJOR << 16
-_QUEUE_MS: Final = 200  # the delay that a full queue adds to a packet
+_QUEUE_MS: Final = 200  # the queueing delay at a bandwidth limit when the queue is full
 _PACKET_BYTES: Final = 1514
 _PACKET_BITS: Final = _PACKET_BYTES * 8
 _QUANTUM_BYTES: Final = 60_000
@@ -29,7 +29,8 @@ class Bandwidth:
     def __init__(self, route: RtNetlink) -> None:
         self._route = route
         self._classes: dict[int, dict[int, TrafficClass]] = {}
-        # Monotonic deadlines in seconds, keyed by device index and class minor number.
+        # When each draining class may be removed, in monotonic seconds, by device index and class minor
+        # number.
         self._drained_at: dict[tuple[int, int], float] = {}
 
     def make(self, classes: Sequence[TrafficClass], ports: Mapping[str, int]) -> None:
@@ -66,8 +67,8 @@ class Bandwidth:
     def _keep_draining(self, wanted: dict[int, dict[int, TrafficClass]], living: set[int]) -> None:
         """Add to ``wanted`` the classes of healed delays that may still hold packets.
 
-        Removing a class drops the packets in it. No new packets enter these classes, and they are removed by
-        a later rule change or together with their device.
+        Removing a class would drop the packets in it, so a class is kept until it has drained. No new packets
+        enter a draining class. A later rule change removes the class, unless its device disappears first.
         """
         now, before, self._drained_at = time.monotonic(), self._drained_at, {}
         for device in living & self._classes.keys():

@@ -2,8 +2,8 @@
 
     python -m outlast.hosts.agent.call_function NAME FUNCTION ARGUMENT…
 
-A host's init normally calls such a function in a fork of itself. On a host that has its own clock, the
-program must be executed afresh instead, so that the dynamic loader preloads the clock library.
+A host's init process normally forks and calls the function directly. A host with a simulated clock needs a
+new interpreter instead, because the dynamic loader preloads the clock library only on exec.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Runs a single task in a forked child of the process that manages network rules."""
+"""Runs a task in a forked child of the helper process that manages a lab's network rules."""
 
 from __future__ import annotations
 

@@ -2,13 +2,13 @@
 
 Linux has namespaces for the monotonic and boot-time clocks, but not for the wall clock (time_namespaces(7)).
 Programs on a host with its own clock are therefore started with a small LD_PRELOAD library (``clock.c``,
-compiled once per machine). The library adds an offset to the machine's time, which it reads from a
-memory-mapped file in the host's directory. Programs that bypass the C library, as Go programs do, still see
-the machine's time.
+compiled once per machine). The library reads an offset from a memory-mapped file in the host's directory, and
+adds it to the machine's time. Programs that bypass the C library, as Go programs do, still see the machine's
+time.
 
 Monotonic time and sleeps are unaffected, just as when an administrator or NTP sets a clock. libfaketime is
-not used because it does more than this, and so breaks Python's ``time.sleep``, which sleeps until a monotonic
-deadline. That crashes Patroni.
+not used because it intercepts more than the wall clock, and so breaks Python's ``time.sleep``, which sleeps
+until a monotonic deadline. That crashes Patroni.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ FILE: Final = "clock"
 SOURCE: Final = Path(__file__).with_name("clock.c")
 COMPILE_TIMEOUT_S: Final = 30.0
 _WHICH: Final = struct.Struct("=q")
-# A slot holds the offset (ns), the monotonic time at which the drift began (ns), and the drift per second.
+# The clock file holds the index of the active slot, followed by two slots. A slot holds the offset (ns), the
+# monotonic time at which the drift began (ns), and the drift per second.
 _SLOT: Final = struct.Struct("=qqd")
 _SIZE: Final = _WHICH.size + 2 * _SLOT.size
 
@@ -97,7 +98,7 @@ class HostClock:
         return float(offset_ns + (time.monotonic_ns() - since_ns) * gain) / 1e9
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Step the clock to an offset from the machine's, then let it drift by ``pace - 1`` seconds per second."""
+        """Set the clock ``offset_s`` ahead of the machine's clock, and make it run at ``pace`` times normal speed."""
         with self._file.open("r+b") as file, mmap.mmap(file.fileno(), _SIZE) as page:
             other = 1 - _WHICH.unpack_from(page)[0]
             slot = (round(offset_s * 1e9), time.monotonic_ns(), pace - 1)

@@ -34,7 +34,7 @@ class WatchedProgram:
 
 
 class ExitWatch:
-    """The programs that must keep running."""
+    """Tracks the programs that must keep running, and detects when one of them exits."""
 
     def __init__(self) -> None:
         self.programs: dict[tuple[str, str], WatchedProgram] = {}
@@ -78,7 +78,10 @@ def _programs() -> dict[tuple[str, str], WatchedProgram]:
 
 
 def watch(program: WatchedProgram) -> None:
-    """Watch a program. Call it for a daemon that has detached itself; ``Host.spawn`` calls it for the others."""
+    """Start watching a program.
+
+    ``Host.spawn`` does this automatically. Call it directly only for a daemon that has detached itself.
+    """
     _programs()[program.host.name, program.name] = program
 
 
@@ -92,7 +95,11 @@ def unwatch(host: Host, name: str | None = None, pids: Collection[int] = ()) -> 
 
 @contextlib.contextmanager
 def restartable(host: Host, name: str) -> Iterator[None]:
-    """Let a program exit once inside the block. The caller starts it again, and the new process is watched."""
+    """Stop watching a program during the block, so that the caller can restart it.
+
+    The restarted process is watched as usual. If the program was not restarted, the old process is watched
+    again after the block.
+    """
     paused = _programs().pop((host.name, name), None)
     try:
         yield

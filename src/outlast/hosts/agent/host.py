@@ -53,7 +53,11 @@ class AgentHost(Programs):
         return self._is_on
 
     async def spawn(self, program: Program) -> HostProcess:
-        """Start a program that outlives this process. While the lab is starting up, its exit counts as an error."""
+        """Start a program that outlives this process.
+
+        Inside ``exit_watch.watching()``, as during a lab's startup, an unexpected exit of the program is an
+        error.
+        """
         process = await super().spawn(program)
         exit_watch.watch(
             exit_watch.WatchedProgram(self, program.name, process.pid, self.folder / program.log)

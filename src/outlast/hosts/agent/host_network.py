@@ -65,7 +65,7 @@ class OwnNet:
         self._single = False
 
     def serve_on(self, server: RequestServer) -> None:
-        """Register handlers for the requests from the lab's wires process (see per_host_firewall.py)."""
+        """Register handlers for the requests from the lab's network helper process (see per_host_firewall.py)."""
         server.handlers |= {
             "own_rules": lambda message, _fds, _caller: self._obey(message),
             "own_died": lambda _message, _fds, _caller: {
@@ -98,7 +98,7 @@ class OwnNet:
         return {}
 
     def _obey(self, message: messages.Message) -> messages.Message:
-        """Replace this host's kernel configuration with the one that the rules in the message require."""
+        """Update this host's packet filter and traffic control to enforce exactly the rules in the message."""
         documents = message["rules"]
         if not isinstance(documents, list):
             raise ValueError("the own_rules request requires a list of rules")
@@ -134,7 +134,7 @@ class OwnNet:
 
 
 def _gateway() -> str:
-    """Return the default gateway, which is the machine's address in this network, or "" if there is none.
+    """Return the default gateway (the machine's address in the lab's network), or "" if there is none.
 
     Source: proc_net_route(5).
     """

@@ -37,7 +37,7 @@ class KernelSupport:
         self._on_bridge = on_bridge
 
     def to_document(self) -> messages.Message:
-        """Return a mapping from each mechanism to the reason why it is unavailable, or to None."""
+        """Return, for each kernel feature, the reason why it is unavailable, or None if it is available."""
         return dict(self._missing)
 
     @property
@@ -46,7 +46,10 @@ class KernelSupport:
         return self._native_queue is None
 
     def assign(self, rules: Iterable[Rule]) -> list[Rule]:
-        """Return the rules with ``by_netem`` set on the delays that netem will handle, if this kernel has netem."""
+        """Return the rules, with ``by_netem`` set on each delay that netem will handle.
+
+        If this kernel lacks netem, the rules are returned unchanged.
+        """
         wanted = list(rules)
         could = any(rule.conditions.suits_netem for rule in wanted)
         return with_netem(wanted) if could and self._netem is None else wanted

@@ -147,13 +147,13 @@ class AgentLab(ABC, Generic[H]):
         await asyncio.to_thread(shutil.rmtree, host.folder, True)
 
     async def preload(self, modules: Sequence[str]) -> None:
-        """Import Python modules in the lab's init, so that hosts that are powered on later inherit them."""
+        """Import Python modules in the lab's init process, so that hosts started later inherit the imports."""
         await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 
     async def publish(self, name: str, address: str, target_port: int, port: int | None) -> PublishedPort:
         """Forward a port on 127.0.0.1 to ``address:target_port`` in the lab.
 
-        If ``port`` is None, use a free one.
+        If ``port`` is None, any free port is used.
         """
         with bind_port(name, port, else_free=name in self.ports_if_free) as listener:
             listener.listen(512)
@@ -191,7 +191,7 @@ class AgentLab(ABC, Generic[H]):
 
         Raises:
             OSError: The connection attempt failed inside the lab. The errno is preserved.
-            ConnectionError: The lab's gate did not reply to the request.
+            ConnectionError: The lab's port forwarder did not reply to the request.
         """
         channel = RequestClient(self.folder / GATE_SOCKET)
         try:
@@ -256,7 +256,8 @@ def _answers(path: Path) -> bool:
 def remove_tree(folder: Path) -> None:
     """Delete a directory tree that no running process uses.
 
-    Files that disappear meanwhile are ignored, because a second ``down`` may be deleting the same tree.
+    Files that disappear meanwhile are ignored, because a concurrent ``outlast down`` may be deleting the same
+    tree.
     """
 
     def passed_over(_call: object, _path: object, info: tuple[object, BaseException, object]) -> None:

@@ -1,7 +1,7 @@
 """Limits the memory of selected programs on a host, by moving them into a control group of their own.
 
-The kernel's OOM killer acts when the group reaches its limit. In cgroup v1 the group is created under the one
-that the programs are in, so any limits on the lab still apply to them. In cgroup v2 it is created under the
+The kernel's OOM killer acts when the group reaches its limit. In cgroup v1 the new group is a child of the
+programs' current group, so any limits on the lab still apply to them. In cgroup v2 it is created under the
 nearest group that enables the memory controller for its children.
 
 The paths of the new group and of the programs' original group are recorded in the lab's directory before the
@@ -63,9 +63,9 @@ V2: Final = Interface(2, "memory.max", "memory.swap.max", "memory.events")
 
 
 def parent_for(pid: int | str) -> tuple[Path, Interface] | None:
-    """Return the group under which a limited group can be created for a process, and its cgroup interface.
+    """Return the parent for a process's memory-limited cgroup, and the file names of that cgroup version.
 
-    Returns None if there is no such group.
+    Returns None if no cgroup with a memory controller is available.
     """
     if (group := cgroups.group_of(pid, CONTROLLER)) is not None:
         return group, V1
@@ -143,7 +143,10 @@ class Limited:
         return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), None)
 
     def free(self) -> None:
-        """Move the processes back to their original group and remove this one. Safe to repeat. Raises HostError."""
+        """Move the processes back to their original cgroup, and remove the limited cgroup.
+
+        Safe to repeat. Raises HostError.
+        """
         read = self._read()
         if read is None:
             return
@@ -164,7 +167,10 @@ class Limited:
         self._record.unlink(missing_ok=True)
 
     def _chosen(self, pids: Sequence[int]) -> tuple[Path, Path, Interface]:
-        """Choose and record the new group's path. Return it, the processes' original group and the interface."""
+        """Choose the new cgroup's path and record it in the lab's directory.
+
+        Returns the new cgroup, the processes' original cgroup, and the file names of the cgroup version.
+        """
         parent = parent_for(pids[0]) if pids else None
         back = None
         if parent is not None:

@@ -2,8 +2,8 @@
 
 SOCK_SEQPACKET preserves message boundaries, so each message takes one send and one receive. File descriptors
 are passed with SCM_RIGHTS. This is how a spawned program gets its stdin, stdout and stderr from the caller,
-how the gate gets the listening socket of a published port, and how a connection into the lab is returned to
-the caller.
+how the port forwarder gets the listening socket of a published port, and how a connection into the lab is
+returned to the caller.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ GATE_SOCKET: Final = "gate.sock"
 WIRES_SOCKET: Final = "wires.sock"
 
 Message = dict[str, object]
-"""One JSON object."""
+"""A request or a reply, which is sent as one JSON object."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +119,7 @@ def exchange(path: Path, message: Message, timeout_s: float) -> tuple[Message, l
 
 
 def _short_path(path: Path) -> tuple[str, int]:
-    """Return an equivalent socket path that fits in sun_path (108 bytes), and a descriptor to close after use."""
+    """Return an alias of a socket path that fits in sun_path (108 bytes), and a descriptor to close after use."""
     folder = os.open(path.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     return f"/proc/self/fd/{folder}/{path.name}", folder
 

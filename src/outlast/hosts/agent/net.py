@@ -1,4 +1,4 @@
-"""The client for a lab's network. It sends requests to the wires process, which holds the fault rules."""
+"""The client for a lab's network. It sends requests to the helper process that holds the fault rules ("wires")."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class AgentNet:
         return None if missing is None else str(missing)
 
     def mechanisms(self) -> dict[str, str | None]:
-        """Return a mapping from each kernel feature to the reason why it is unavailable, or to None."""
+        """Return, for each kernel feature, the reason why it is unavailable, or None if it is available."""
         return {name: None if why is None else str(why) for name, why in self._missing().items()}
 
     def _missing(self) -> messages.Message:
@@ -72,7 +72,7 @@ class AgentNet:
         await self._ask({"op": "net_apply", "rules": self._documents(rules)})
 
     def _documents(self, rules: Sequence[Rule]) -> list[dict[str, Any]]:
-        """Serialize rules for the wires process, which identifies hosts by address instead of by name."""
+        """Serialize rules for the lab's network helper process, which identifies hosts by address and not by name."""
         return [
             replace(
                 rule,

@@ -74,7 +74,11 @@ class RemoteHost:
 
 
 class SpreadRules(RuleTable):
-    """The wires process of the lab in ``folder``. It sends each host the rules that involve that host."""
+    """The rule table of a lab that has no bridge of its own. It sends each host the rules that involve that host.
+
+    Args:
+        folder: The lab's directory.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -23,11 +23,11 @@ CHUNK_BYTES: Final = 256 * 1024
 CONNECT_TIMEOUT_S: Final = 5.0
 CONNECTIONS_MAX: Final = 2000
 DEAD_AFTER_MS: Final = 5000
-"""The TCP_USER_TIMEOUT of a forwarded connection into the lab.
+"""The TCP_USER_TIMEOUT of a forwarded connection into the lab, in milliseconds.
 
-A client outside the lab connects to the gate over loopback, where packets are never lost, so its own TCP
-timeouts never fire. Without this timeout it would wait forever for a host that has lost power. The connection
-strings that Outlast gives to applications use the same value.
+A client outside the lab connects to the port forwarder over loopback, where packets are never lost, so its
+own TCP timeouts never fire. Without this timeout it would wait forever for a host that has lost power. The
+connection strings that Outlast gives to applications use the same value.
 """
 
 KEEPALIVE_S: Final = 1
@@ -45,7 +45,8 @@ class Gate:
     def serve(self) -> NoReturn:
         """Serve until killed."""
         # asyncio detects a fork by a change of pid, but parent and child can both be process 1 of their pid
-        # namespaces. It could then mistake the parent's running loop for this process's own.
+        # namespaces. asyncio would then treat the parent's event loop as running in this process, so clear
+        # it.
         asyncio._set_running_loop(None)
         asyncio.run(self._main())
         raise AssertionError("the port forwarder's event loop exited")

@@ -1,6 +1,6 @@
 """Runs probes between two hosts, using sockets opened in their network namespaces.
 
-Each probe runs in a forked child of the wires process.
+Each probe runs in a forked child of the lab's network helper process.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from outlast.hosts.agent.request_server import answer
 from outlast.net import probe, sockets
 from outlast.net.sockets import TcpConnection
 
-CONNECTIONS_SHOWN: Final = 1000  # limited so that the list fits in one message
+CONNECTIONS_SHOWN: Final = 1000  # the most connections in a reply, which must fit in one message
 
 
 class ProbedHost(Protocol):
@@ -100,8 +100,8 @@ def _open(opened: ExitStack, ends: Ends, *, stream: bool) -> tuple[socket.socket
     """Open and return a sender socket on the source host and a receiver socket on the destination host."""
     far, is_free = ends.destination.open_receiver(ends.port, stream=stream)
     opened.enter_context(far)
-    # A rule matches its port at either end of a connection. So if a server already uses the port on the
-    # destination, bind the sender to it instead.
+    # A fault rule matches its port at either end of a connection. If a server already uses that port on the
+    # destination, bind the sender to the port instead, so that the rule still matches the probe.
     near = ends.source.open_sender(0 if is_free else ends.port, stream=stream)
     return opened.enter_context(near), far
 
@@ -203,7 +203,10 @@ def connections(wanted: ConnectionsWanted, hosts: Sequence[ProbedHost]) -> messa
 
 
 def own_addresses_in_use() -> set[str]:
-    """Return the non-loopback IPv4 addresses that this network namespace still holds and has connections on."""
+    """Return the local IPv4 addresses of this network namespace's established connections.
+
+    Loopback addresses are left out, and so are addresses that the namespace no longer holds.
+    """
     used = {connection.address for connection in sockets.established()}
     return {address for address in used if not address.startswith("127.") and _is_own(address)}
 
@@ -224,7 +227,8 @@ def _is_own(address: str) -> bool:
 def own_connections(wanted: ConnectionsWanted) -> list[str]:
     """Return the matching connections in this network namespace.
 
-    If ``wanted.breaks`` is set, reset them and return only those that were reset.
+    If ``wanted.breaks`` is set, the connections are reset, and only the successfully reset connections are
+    returned.
     """
     return [
         str(connection)

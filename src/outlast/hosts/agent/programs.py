@@ -50,7 +50,7 @@ class HostProcess:
 
 
 class Programs:
-    """The programs managed by one agent.
+    """A client that starts and controls programs through the agent of one host or lab.
 
     Args:
         folder: The directory of the host or lab, which contains the agent's socket.
@@ -106,7 +106,8 @@ class Programs:
         channel = RequestClient(self.folder / INIT_SOCKET)
         clock = HostClock(self.folder)
         follows = clock.exists and program.host_time
-        anew = follows and program.module  # a fork of the init would not load the clock library
+        # exec a new interpreter, because a fork of the init process would not load the clock library
+        anew = follows and program.module
         argv = [*(sys.executable, "-m", CALLED, program.name), *program.argv] if anew else program.argv
         time = clock.environment() if follows else {}
         message: messages.Message = {
@@ -185,7 +186,7 @@ class Programs:
 
 
 def psql_env(home: Path) -> dict[str, str]:
-    """Return extra variables for the user's commands on a host, so that psql finds the server and passwords."""
+    """Return the environment variables that let psql on a host find the local server and the password file."""
     return {"PGHOST": "127.0.0.1", "PGPASSFILE": str(home / PASSFILE)}
 
 

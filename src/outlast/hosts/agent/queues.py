@@ -5,7 +5,7 @@ usually those of one fault, share a worker process.
 
 When a hook is removed, the kernel drops every queued packet in that network namespace (nfqnl_nf_hook_drop).
 No table may therefore be removed while any packet is queued on its host, and a queue is stopped in three
-steps. First its table is emptied ("silenced"). Then its worker releases the packets that it holds. Finally,
+steps. First the queue's table is emptied ("silenced"). Then the worker releases the queued packets. Finally,
 when the host's last queue has stopped, the tables are removed.
 """
 
@@ -43,7 +43,9 @@ _ANSWER_TIMEOUT_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True)
 class QueueJob:
-    """The work of one queue: to delay or corrupt the packets that match a rule, on one boot of one host.
+    """The job of one NFQUEUE queue: to delay or corrupt the packets that match a rule on one host.
+
+    A job lasts for at most one boot of its host.
 
     Attributes:
         queue: The queue number.
@@ -112,12 +114,12 @@ class Queues:
         self._used: list[Netlink] = []
 
     def start(self, wanted: Iterable[QueueJob], *, native: bool) -> None:
-        """Start the jobs that are not running yet, skipping those on hosts that are off.
+        """Start the jobs that are not running yet, skipping any job whose host is off.
 
         Raises OSError if the kernel rejects a queue or its table.
 
         Args:
-            native: See ``nft.queue``.
+            native: Whether to use the nftables queue expression instead of the iptables NFQUEUE target.
         """
         opened: dict[QueueJob, tuple[Queue, Netlink]] = {}
         for job in wanted:

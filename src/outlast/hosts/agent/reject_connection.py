@@ -1,8 +1,8 @@
-"""Rejects a PostgreSQL client whose lab host is unreachable, in a way that makes it try the next host.
+"""Rejects a PostgreSQL client whose lab host is unreachable, so that the client tries its next host.
 
 A published port still accepts connections while its host is down. libpq normally moves on to the next host in
-its list only if it cannot connect, so it would give up here. However, it also moves on when a server reports
-that it cannot accept connections now, so this module sends that error.
+its list only if it cannot connect, so it would give up on a connection that is merely closed. However, libpq
+also moves on when a server reports that it cannot accept connections now, so this module sends that error.
 
 Sources: PostgreSQL manual, "Message Formats"; ERRCODE_CANNOT_CONNECT_NOW in libpq's fe-connect.c.
 """
@@ -25,9 +25,9 @@ _FIELDS: Final = {
 
 
 async def send_to_next_host(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Decline encryption and answer a PostgreSQL startup message with error 57P03. Ignore other protocols.
+    """Decline encryption, and answer a PostgreSQL startup message with error 57P03 (cannot_connect_now).
 
-    Raises OSError or EOFError if the client disconnects.
+    Clients of other protocols get no answer. Raises OSError or EOFError if the client disconnects.
     """
     while True:
         length, code = struct.unpack(">ii", await reader.readexactly(8))

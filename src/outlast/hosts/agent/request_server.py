@@ -15,11 +15,14 @@ from collections.abc import Callable
 from outlast.hosts.agent import messages
 
 Handler = Callable[[messages.Message, list[int], socket.socket], messages.Message | None]
-"""Takes a request, its file descriptors and its connection. Returns the reply, or None if it replies itself."""
+"""The type of a request handler, which takes the request, its file descriptors and its connection.
+
+A handler returns the reply, or None if it sends the reply itself.
+"""
 
 
 class RequestServer:
-    """Serve requests on a unix socket. A request names its handler in ``op``."""
+    """A server for requests on a Unix socket. The ``op`` field of a request selects its handler."""
 
     def __init__(self, listener: socket.socket) -> None:
         self._listener = listener

@@ -1,4 +1,4 @@
-"""Makes a host resolve names with the files in its own directory instead of the machine's. Runs after each boot."""
+"""Makes a host use its own hosts and resolv.conf files instead of the machine's. Runs after each boot."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ def main() -> None:
     """
     for name in (HOSTS, RESOLV_CONF):
         target = Path("/", name).resolve()
-        # With systemd-resolved, this is a symlink into /run, and each host has its own empty /run.
+        # With systemd-resolved, /etc/resolv.conf is a symlink into /run. Each host starts with an empty /run,
+        # so the target may have to be created.
         if not target.exists():
             target.parent.mkdir(parents=True, exist_ok=True)
             target.touch()

@@ -1,8 +1,8 @@
 """The authoritative list of a lab's network rules, and the code that applies it to the kernel.
 
-The table lives in the lab's wires process. The rules therefore outlive the Outlast command that applied them,
-any other process can heal them, and they apply again when a host is powered back on. The kernel's
-configuration is always computed from the complete set of rules, never from a single change.
+The table lives in the lab's network helper process ("wires"). The rules therefore outlive the Outlast command
+that applied them, any other process can heal them, and they apply again when a host is powered back on. The
+kernel's configuration is always computed from the complete set of rules, never from a single change.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class RuleTable(ABC):
             "net_connections": self._connections,
         }
 
-    # requests
+    # Handlers that change the rules
 
     def _plan(self, message: messages.Message) -> messages.Message:
         """Allocate ids for rules and report which mechanisms would enforce them, without applying them."""
@@ -116,10 +116,13 @@ class RuleTable(ABC):
                 raise
         return {"ids": gone, "died": died}
 
-    # measuring
+    # Handlers that probe the network
 
     def _probe(self, message: messages.Message, _fds: list[int], caller: socket.socket) -> None:
-        """Run a probe in a child that sends the reply, so that waiting for lost packets blocks no other request."""
+        """Run a probe in a forked child, which also sends the reply.
+
+        Waiting for lost packets therefore blocks no other request.
+        """
         asked = message["links"]
         if not isinstance(asked, list):
             raise ValueError("the net_probe request requires a list of links")

@@ -120,7 +120,7 @@ class HostAgent:
         self.children[pid] = Child(name, None, True)
         return pid
 
-    # requests
+    # Request handlers
 
     def _spawn(self, message: messages.Message, fds: list[int], caller: socket.socket) -> messages.Message:
         start = _Start.read(message)
@@ -175,14 +175,14 @@ class HostAgent:
     def _release(
         self, _message: messages.Message, _fds: list[int], _caller: socket.socket
     ) -> messages.Message:
-        """Stop watching the lifeline, so that the lab outlives the process that created it."""
+        """Stop watching the lifeline pipe, so that the lab outlives the process that created it."""
         if self._lifeline is not None:
             self.server.unwatch(self._lifeline)
             os.close(self._lifeline)
             self._lifeline = None
         return {}
 
-    # events
+    # Handlers for child exits and client disconnects
 
     def _reap(self, reader: int) -> None:
         while True:
@@ -309,7 +309,8 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
     except OSError as error:
         os.write(pipe, f"{error.errno} {argv[0]}: {error.strerror}".encode())
         os._exit(127)
-    syscalls.set_process_name(start.name)  # before closing the pipe, which tells the caller that it started
+    # Set the name first, because closing the pipe tells the agent that the program has started.
+    syscalls.set_process_name(start.name)
     os.closerange(3, pipe + 1)
     os.environ.clear()
     os.environ.update(start.env)

@@ -32,7 +32,7 @@ MS_PRIVATE: Final = 0x40000
 _PR_SET_PDEATHSIG: Final = 1
 _PR_SET_NAME: Final = 15
 _PR_SET_CHILD_SUBREAPER: Final = 36
-# Calls added since Linux 5.1 have the same number on every architecture that we run on.
+# System calls added since Linux 5.1 have the same number on every architecture that Outlast supports.
 _SYS_PIDFD_SEND_SIGNAL: Final = 424
 _SYS_PIDFD_OPEN: Final = 434
 _SYS_MOUNT_SETATTR: Final = 442
@@ -63,7 +63,7 @@ def _check(result: int, what: str) -> int:
 
 
 def pidfd_open(pid: int) -> int:
-    """Return a descriptor that refers to a process. Raises ProcessLookupError when there is none."""
+    """Return a pidfd for a process. Raises ProcessLookupError if the process does not exist."""
     return _check(_libc.syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))), "pidfd_open")
 
 
@@ -123,7 +123,7 @@ def die_with_parent(signal_number: int) -> None:
 
 
 def adopt_orphans() -> None:
-    """Make this process a subreaper, so that it adopts its orphaned descendants instead of process 1."""
+    """Make this process a subreaper, so that its orphaned descendants are reparented to it and not to process 1."""
     _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
 
 
@@ -189,7 +189,7 @@ def isolate_mounts(writable: Sequence[Path], visible: Sequence[Path]) -> None:
     for place, mode in PRIVATE_PLACES.items():
         if Path(place).is_dir():
             mount("tmpfs", place, "tmpfs", MS_NOSUID | MS_NODEV, f"mode={mode}")
-    for folder in sorted(handles):  # parents first
+    for folder in sorted(handles):  # sorted, so that a parent directory is mounted before its children
         Path(folder).mkdir(parents=True, exist_ok=True)
         mount(f"/proc/self/fd/{handles[folder]}", folder, None, MS_BIND | MS_REC)
         os.close(handles[folder])

@@ -1,4 +1,4 @@
-"""The wires process's handle on a host, used to check whether it is on and to enter its network namespace."""
+"""The network helper process's handle on a host, used to check if it is on and to enter its network namespace."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How a program reports that it cannot start on a remote machine."""
+"""The errors that report why the relay or the agent could not start on a remote machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A machine of an attached cluster, on which Outlast cannot run programs as it does on a lab's host."""
+"""Represents a machine of an attached cluster. Unlike a lab host, it has no lab agent to run programs."""
 
 from __future__ import annotations
 

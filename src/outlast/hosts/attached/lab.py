@@ -1,4 +1,7 @@
-"""The lab of an attached cluster: just a directory that records its nodes. Removing it leaves the cluster alone."""
+"""The lab of an attached cluster, which is only a directory that records the cluster's nodes.
+
+Removing the lab does not affect the cluster.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,10 @@ from outlast.hosts.base import Ability, Completed, Program, PublishedPort
 
 
 class AttachedLab:
-    """Implements ``outlast.hosts.runtimes.OwnLab``. Operations that need a lab agent raise UnavailableError."""
+    """A stand-in lab for an attached cluster. Implements ``outlast.hosts.runtimes.OwnLab``.
+
+    Operations that need a lab agent raise UnavailableError.
+    """
 
     runtime = "attached"
     is_running = True

@@ -59,7 +59,10 @@ class LocalHost(AgentHost):
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Signal the given pids that this host spawned and that are still running, and return them."""
+        """Signal each process in ``pids`` that this host spawned and that is still running.
+
+        Return the signalled pids.
+        """
         running = [child for pid, child in self._children.items() if pid in pids and child.poll() is None]
         for child in running:
             child.send_signal(number)

@@ -20,9 +20,9 @@ GREETING = b"outlast-relay 1\n"
 OPEN, DATA, CLOSE, PING = range(4)
 CHUNK_BYTES = 1 << 16
 BACKLOG_BYTES = 1 << 18
-"""The amount of buffered output at which the remote end stops reading from its connections.
+"""The number of buffered output bytes at which the remote end stops reading from its connections.
 
-Its memory is limited, and a large query result may arrive faster than the pipe can carry it.
+This bounds the relay's memory use, because a large query result may arrive faster than the pipe can carry it.
 """
 _HEADER = struct.Struct("!BII")
 """A frame header: kind, channel and payload length.
@@ -32,11 +32,13 @@ OPEN's payload is JSON: [host, port, TCP_USER_TIMEOUT in ms].
 
 
 class Multiplexer:
-    """One end of the pipes. There is no per-channel flow control, because database clients wait for each response.
+    """One end of the relay, which carries many TCP connections (channels) over one pair of pipes.
+
+    There is no per-channel flow control, because database clients wait for each response.
 
     Attributes:
         frames: The number of frames received so far.
-        may_send: Cleared to pause reading from all connections.
+        may_send: An event that is cleared to pause reading from all connections.
     """
 
     def __init__(self, incoming: asyncio.StreamReader, write: Callable[[bytes], None]) -> None:

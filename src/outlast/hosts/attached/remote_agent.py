@@ -4,17 +4,18 @@ The agent's source is sent over stdin and never written to disk. Requests and re
 and stdout.
 
 The agent knows nothing about specific faults. Outlast sends it steps to run, together with the steps that
-undo them, and the agent writes the undo steps to a journal first. It runs them on request, when stdin closes,
-on SIGTERM, or when Outlast has been silent for too long (a dead man's switch). If the agent is killed, its
-parent process runs them. If both are killed, the next agent finds the journal.
+undo them, and the agent writes the undo steps to a journal first. The agent runs the undo steps on request,
+when stdin closes, on SIGTERM, or when Outlast has been silent for too long (a dead man's switch). If the
+agent is killed, its parent process runs the undo steps. If both processes are killed, the next agent finds
+the journal.
 
 A step has one of these forms:
 
     {"signal": "SIGSTOP", "to": PROCESSES}
-    {"signal": "SIGKILL", "to": PROCESSES, "after_s": 3}    first lets them exit by themselves
+    {"signal": "SIGKILL", "to": PROCESSES, "after_s": 3}    first waits up to 3 s for them to exit
     {"signal": "SIGKILL", "to": PROCESSES, "disarm": true}  also stops a watchdog that they had armed
     {"nft": HEX}                                         one netlink batch; see net/ruleset.py
-    {"nft": HEX, "owned": HEX}                           prefers "owned", whose tables end with the agent
+    {"nft": HEX, "owned": HEX}                           prefers "owned", whose tables vanish on agent exit
     {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}  skipped if those processes are running
 
 PROCESSES is one of the following:
@@ -69,7 +70,7 @@ Step = dict[str, Any]
 
 
 def _stat(pid: int) -> tuple[str, str, int]:
-    """Return name, state and parent of a process. Source: proc_pid_stat(5)."""
+    """Return the name, state and parent pid of a process. Source: proc_pid_stat(5)."""
     name, _, rest = Path(f"/proc/{pid}/stat").read_text(errors="replace").partition("(")[2].rpartition(")")
     return name, rest.split()[0], int(rest.split()[1])
 
@@ -87,24 +88,24 @@ def _pids() -> list[int]:
 
 
 def _unit_of(pid: int) -> str:
-    """Return the system service that a process belongs to, or ""."""
+    """Return the name of the systemd service that a process belongs to, or "" if there is none."""
     found = re.search(r"/system\.slice/(?:[^/\n]+\.slice/)*([^/\n]+\.service)", _words(pid, "cgroup")[0])
     return found[1] if found else ""
 
 
 def _open_files(pids: list[int]) -> dict[Path, str]:
-    """Return what each descriptor of some processes leads to, by its path in /proc."""
+    """Return the target of each open file descriptor of these processes, keyed by the descriptor's path in /proc."""
     found = {}
     for pid in pids:
         with contextlib.suppress(OSError):
             for link in Path(f"/proc/{pid}/fd").iterdir():
-                with contextlib.suppress(OSError):  # it was closed meanwhile
+                with contextlib.suppress(OSError):  # the descriptor has just been closed
                     found[link] = str(link.readlink())
     return found
 
 
 def running_units() -> list[str]:
-    """Return the system services that have a process."""
+    """Return the names of the systemd services that have a running process."""
     units = set()
     for pid in _pids():
         with contextlib.suppress(OSError):
@@ -113,7 +114,10 @@ def running_units() -> list[str]:
 
 
 def listening_ports(which: str) -> list[int]:
-    """Return the TCP ports on which some processes listen. Source: proc_net_tcp in the kernel's documentation."""
+    """Return the TCP ports on which the processes selected by ``which`` listen.
+
+    Source: proc_net_tcp in the kernel's documentation.
+    """
     opened = set(_open_files([pid for pid, _state, _parent in processes(which)]).values())
     rows = (
         line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()
@@ -123,7 +127,7 @@ def listening_ports(which: str) -> list[int]:
 
 
 def log_sources(which: str) -> tuple[list[str], list[str]]:
-    """Return the services that some processes belong to, and the log files that they append to."""
+    """Return the systemd services of the processes selected by ``which``, and the log files that they write to."""
     units, files = set(), set()
     pids = [pid for pid, _state, _parent in processes(which)]
     for pid in pids:
@@ -133,7 +137,8 @@ def log_sources(which: str) -> tuple[list[str], list[str]]:
         with contextlib.suppress(OSError):
             if "log" in path.lower() and Path(path).is_file():
                 flags = (link.parent.with_name("fdinfo") / link.name).read_text().split()[3]
-                # With log_truncate_on_rotation, PostgreSQL opens each later file without O_APPEND.
+                # Accept a .log file that is merely open for writing: with log_truncate_on_rotation,
+                # PostgreSQL opens its log without O_APPEND after a rotation.
                 if int(flags, 8) & (os.O_APPEND | (os.O_WRONLY if path.endswith(".log") else 0)):
                     files.add(path)
     return sorted(units - {""}), sorted(files)
@@ -145,7 +150,8 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
     Processes in other pid namespaces, such as containers on this machine, are excluded.
 
     Args:
-        doubtful: Whether to include a manager that could also belong to another server on this machine.
+        doubtful: Whether to include a cluster manager that cannot be matched to a particular PostgreSQL
+            server on this machine.
     """
     program, _, directory = which.partition(" of ")
     if directory and not which.startswith("/"):
@@ -168,7 +174,10 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
 
 
 def titles(directory: str) -> list[tuple[int, int, str]]:
-    """Return the pid, parent and title of each child of a PostgreSQL server, unless it is suspended."""
+    """Return the pid, parent and title of each child of the PostgreSQL server in ``directory``.
+
+    Suspended children are left out.
+    """
     found = []
     for pid, state, parent in processes(directory):
         with contextlib.suppress(OSError):
@@ -181,9 +190,9 @@ def titles(directory: str) -> list[tuple[int, int, str]]:
 def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, str, int]]:
     """Return the processes of every instance of ``program`` that manages the server in a data directory.
 
-    An instance manages the server that is its child process or, failing that, the server that its
-    configuration names. If neither identifies a server, the instance is included only if the machine runs no
-    other server or ``doubtful`` is set.
+    If an instance has a PostgreSQL server as its child process, it manages that server. Otherwise it manages
+    the server that its configuration names. An instance that cannot be matched in either way is included only
+    if the machine runs no other server, or if ``doubtful`` is set.
     """
     running = processes(program)
     parents = {pid: parent for pid, _state, parent in running}
@@ -253,7 +262,7 @@ def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
 
 
 def _ssh_sessions() -> list[tuple[str, int, str, int]]:
-    """Return the client's address and port and the server's, for the SSH session that started the agent."""
+    """Return the SSH sessions that started the agent, as (client address, client port, server address, port)."""
     sessions, pid = set(), os.getpid()
     with contextlib.suppress(OSError):
         while pid > 1:  # sudo removes SSH_CONNECTION, but an ancestor process still has it
@@ -280,14 +289,14 @@ def capabilities() -> dict[str, Any]:
 
 
 def machine() -> dict[str, Any]:
-    """Report which machine this is, since when it runs, and how it is connected. See ``MachineState``."""
+    """Report this machine's identity, uptime and network addresses. See ``MachineState``."""
     identity, uptime_s = socket.gethostname().encode(), time.clock_gettime(time.CLOCK_BOOTTIME)
     with contextlib.suppress(OSError):
         identity += Path("/etc/machine-id").read_bytes()
     init_ticks = 0
     with contextlib.suppress(
         OSError
-    ):  # a container's init is younger than its kernel, and may share its boot ID
+    ):  # a container may share the kernel's boot ID, so also use its init's start time
         init_ticks = int(_words(1, "stat")[0].rpartition(")")[2].split()[19])
     routes = (line.split() for line in Path("/proc/net/route").read_text().splitlines()[1:])
     gateways = {socket.inet_ntoa(struct.pack("=I", int(route[2], 16))) for route in routes}
@@ -302,7 +311,11 @@ def machine() -> dict[str, Any]:
 
 
 def _unnamed_file() -> IO[bytes]:
-    """Return an in-memory file, which works on a full disk, or a temporary file if Python lacks memfd_create."""
+    """Return an anonymous file for a command's output.
+
+    The file is in memory, so that it works on a full disk. If Python lacks memfd_create, a temporary file is
+    used instead.
+    """
     if hasattr(os, "memfd_create"):
         return os.fdopen(os.memfd_create("output"), "w+b")
     return tempfile.TemporaryFile()
@@ -320,7 +333,7 @@ def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
 
 
 def output_of(argv: list[str], timeout_s: float) -> str:
-    """Return the last LOG_BYTES that a command prints, in Base64. Raises OSError if the command fails."""
+    """Run a command and return the last LOG_BYTES of its output, in Base64. Raises OSError if the command fails."""
     code, output = _run(argv, timeout_s, LOG_BYTES)
     if code:
         raise OSError(
@@ -365,10 +378,11 @@ def _signal(step: Step) -> None:
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.Signals[name])
-    if name == "SIGKILL":  # an undo step must not mistake them for running ones
+    if name == "SIGKILL":  # wait, so that an undo step does not mistake dying processes for running ones
         _await_exit(set(pids), which, WAIT_S)
     for device in (path for path in opened if path.startswith("/dev/watchdog")):
-        # The "magic close" of the kernel's watchdog API. With nowayout, the machine is reset all the same.
+        # Disarm the watchdog with the "magic close" of the kernel's watchdog API. If the driver has nowayout
+        # set, the machine is reset anyway.
         with (
             contextlib.suppress(OSError),
             os.fdopen(os.open(device, os.O_WRONLY | os.O_NONBLOCK), "wb") as watchdog,
@@ -380,7 +394,8 @@ def _signal(step: Step) -> None:
 def _netlink() -> socket.socket:
     """Return the netlink socket to the packet filter.
 
-    It stays open, because closing it removes the tables it owns.
+    The socket stays open, because the kernel removes the nftables tables that a socket owns when it is
+    closed.
     """
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
 
@@ -470,7 +485,9 @@ class UndoJournal:
                 continue
             about = os.fstat(handle)
             if (about.st_uid, about.st_mode, about.st_nlink) != (os.geteuid(), 0o100600, 1):
-                os.close(handle)  # not trusted: anyone can create a file in /tmp, and journals hold commands
+                # Ignore an untrusted file: anyone can create a file in /tmp, and a journal holds commands to
+                # run.
+                os.close(handle)
                 continue
             try:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -480,7 +497,7 @@ class UndoJournal:
             try:
                 steps = json.loads(os.read(handle, about.st_size))
             except ValueError:
-                steps = []  # its agent died while writing the journal, before it ran any step
+                steps = []  # the previous agent died while writing this journal, before it ran any step
             self._open[path.name] = (steps, handle, path)
             count += self.undo(path.name)
         return count

@@ -23,7 +23,10 @@ from outlast.timeout_scaling import scaled
 DOCKER: Final = "docker://"
 SSH: Final = "ssh://"
 SILENCE_S: Final = 30.0
-"""The agent undoes every fault if it receives nothing from Outlast for this long. This timeout is never scaled."""
+"""How long the agent waits for a message from Outlast before it undoes every fault, in seconds.
+
+Unlike other timeouts, this one is not scaled on a slow machine.
+"""
 HEARTBEAT_S: Final = 1.0
 ANSWER_TIMEOUT_S: Final = 15.0
 CLOCK_SAMPLES: Final = 8
@@ -72,7 +75,8 @@ class MachineAccess:
         if found := _IPV6_HOST.fullmatch(self.via):  # OpenSSH rejects an address in brackets
             port = ["-p", found["port"]] if found["port"] else []
             destination = [*port, "--", f"{found['user'] or ''}{found['address']}"]
-        return [*_SSH, *self.ssh_options, *destination, shlex.join(words)]  # sshd passes it to a shell
+        # sshd passes the remote command to a shell, so it must be quoted.
+        return [*_SSH, *self.ssh_options, *destination, shlex.join(words)]
 
     async def carry(self, name: str, program: ModuleType) -> asyncio.subprocess.Process:
         """Start a Python module on the remote machine, by sending its source over stdin. Raises HostError.
@@ -150,8 +154,8 @@ class CarriedAgent:
     async def clock_offset(self) -> tuple[float, float]:
         """Return how far the remote wall clock is ahead of the local one, and the maximum error, both in seconds.
 
-        Of several samples, the one with the shortest round trip is used. The maximum error is half of that
-        round trip. Source: Cristian's algorithm.
+        The clock is sampled several times, and the sample with the shortest round trip is used. The maximum
+        error is half of that round trip. Source: Cristian's algorithm.
         """
         samples = []
         for _ in range(CLOCK_SAMPLES):
@@ -201,7 +205,7 @@ class CarriedAgent:
                 self._last_line = line  # docker exec reports its errors on stdout
             with contextlib.suppress(
                 ValueError, TypeError, KeyError
-            ):  # a login script's output, or a late reply
+            ):  # ignore a login script's output, or a reply that arrived too late
                 greets = line.strip() == remote_agent.GREETING.encode()
                 number, error, result = (0, None, None) if greets else json.loads(line)
                 self._replies[number].set_result((error, result))

@@ -19,7 +19,10 @@ from outlast.timeout_scaling import scaled
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5
-"""If the tunnel is silent for longer than this, an observed outage may be the tunnel's and not the cluster's."""
+"""How long the tunnel may be silent before it counts as stalled, in seconds.
+
+After a stall, an observed outage may have been caused by the tunnel and not by the cluster.
+"""
 LOST_S: Final = 5.0
 
 
@@ -27,8 +30,8 @@ class Tunnel:
     """A tunnel to one remote machine.
 
     Attributes:
-        trouble: The latest stall or loss of the tunnel, which makes measurements through it unreliable. Empty
-            if there has been none.
+        trouble: A description of the latest stall or loss of the tunnel, which makes measurements through it
+            unreliable. Empty if there has been none.
         report: Called with the description of each such problem.
     """
 
@@ -146,8 +149,8 @@ class Tunnel:
     async def _watch(self) -> None:
         """Ping the relay until it is lost, and report stalls.
 
-        A stall of this process also counts, because the clients that use the tunnel were delayed just as
-        long.
+        A pause of this process also counts as a stall, because it delays the clients that use the tunnel just
+        as long.
         """
         receiving, loop = asyncio.create_task(self._receive()), asyncio.get_running_loop()
         heard_at, frames, silent_pings = loop.time(), 0, 0

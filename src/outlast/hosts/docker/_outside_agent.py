@@ -1,11 +1,12 @@
-"""Inspects and disturbs containers from outside, so that their images need no shell, Python or capability.
+"""Inspects containers and injects faults from outside, so that their images need no shell, Python or capability.
 
-It runs in a container of its own, in the machine's PID namespace. Only from there can a container's PID 1 be killed
-as a crash would kill it: ``docker kill`` turns the restart policy off.
+This agent runs in a separate container, in the machine's PID namespace. Only from there can a container's PID
+1 be killed as a crash would kill it: ``docker kill`` turns the restart policy off.
 
-Each request is served by a fork, whose working directory is the /proc entry of the container's first process. That
-directory never comes to mean another process, even if the pid is reused. The functions reach the container only
-through it, and only once its control group has proved that it is the container that the request names.
+Each request is served by a fork, whose working directory is the /proc entry of the container's first process.
+An open /proc directory keeps referring to the same process, even if the pid is reused. The functions access
+the container only through that directory, after checking that the process's control group belongs to the
+requested container.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ def processes(container: str) -> list[dict[str, object]]:
     """Describe the container's live processes. Source: proc_pid_stat(5)."""
     found: list[dict[str, object]] = []
     for folder in (_ROOT / "proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has just exited
+        with contextlib.suppress(OSError):  # the process has just exited
             name, _, rest = (folder / "stat").read_text(errors="replace").partition("(")[2].rpartition(")")
             state, parent, *fields = rest.split()
             process = {
@@ -62,7 +63,7 @@ def send_signal(container: str, pids: list[int], number: int) -> None:
 
 
 def read(_container: str, patterns: list[str]) -> dict[str, str]:
-    """Return the text of the files that match some patterns. Links are followed inside the container."""
+    """Return the text of the files that match the glob patterns. Symlinks are resolved inside the container."""
     os.chroot(_ROOT)
     os.chdir("/")
     texts = {}
@@ -85,7 +86,7 @@ def filter_packets(_container: str, batches: list[str]) -> None:
 
 
 def responding(_container: str, places: list[tuple[str, int]], timeout_s: float) -> list[tuple[str, int]]:
-    """Return the addresses and ports that accept or refuse a connection from the container."""
+    """Return the (address, port) pairs that are reachable from the container, even if they refuse the connection."""
     _enter_network()
     with ThreadPoolExecutor(len(places) + 1) as threads:
         results = threads.map(lambda place: remote_agent.knock(place[0], place[1], timeout_s, False), places)
@@ -93,7 +94,7 @@ def responding(_container: str, places: list[tuple[str, int]], timeout_s: float)
 
 
 def _belongs_to(container: str, process: Path) -> bool:
-    """Docker names a container's control group after its id."""
+    """Return whether a process is in a container. Docker names a container's cgroup after the container's id."""
     return container in (process / "cgroup").read_text()
 
 
@@ -102,7 +103,7 @@ def _enter_network() -> None:
 
 
 def _call(message: Any) -> object:
-    """Return a function's result, or None if the container has just ended."""
+    """Call the function that a request names and return its result, or None if the container has just exited."""
     functions: Any = (processes, send_signal, read, filter_packets, responding)
     function = next(function for function in functions if function.__name__ == message["call"])
     try:
@@ -115,7 +116,7 @@ def _call(message: Any) -> object:
 
 
 def _serve(message: Any, _fds: list[int], connection: socket.socket) -> None:
-    """Reply with a file that holds the result, which may be too large for a message."""
+    """Handle a request in a forked child. The result is sent as a file, because it may be too large for a message."""
     if os.fork():
         return
     try:

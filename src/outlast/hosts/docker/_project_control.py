@@ -28,12 +28,12 @@ from outlast.timeout_scaling import scaled, scaled_deadline_ns
 _AGENT: Final = "outlast.hosts.docker._outside_agent"
 _AGENT_CAPABILITIES: Final = (
     "SYS_PTRACE",  # to open a container's root directory and namespaces in /proc
-    "SYS_ADMIN",  # to enter its network namespace
-    "NET_ADMIN",  # to drop packets there
-    "KILL",  # to signal the processes of its users
-    "SYS_CHROOT",  # to follow its links as it does
-    "DAC_OVERRIDE",  # to read its users' files, and to create the socket in this user's directory
-    "CHOWN",  # to give that socket to this user
+    "SYS_ADMIN",  # to enter a container's network namespace
+    "NET_ADMIN",  # to drop packets in that namespace
+    "KILL",  # to signal processes of any user in a container
+    "SYS_CHROOT",  # to resolve symlinks inside a container's root
+    "DAC_OVERRIDE",  # to read any file in a container, and to create the agent's socket
+    "CHOWN",  # to make the user who runs Outlast the owner of that socket
 )
 _COMMAND_S: Final = 90.0
 _PLACEHOLDERS_MAX: Final = 32
@@ -42,7 +42,12 @@ _IDLE: Final = ("sleep", "infinity")
 
 @dataclass(frozen=True, slots=True)
 class ContainerProcess:
-    """A process, as its container sees it. started: in clock ticks since the machine booted. user: ``UID:GID``."""
+    """A process, as seen from inside its container.
+
+    Attributes:
+        started: The start time, in clock ticks since the machine booted.
+        user: The process's owner, as ``UID:GID``.
+    """
 
     pid: int
     parent: int
@@ -64,10 +69,10 @@ class ProjectControl:
     def __init__(self, project: str, folder: Path) -> None:
         self._project, self._folder = project, folder
         self.addressing = asyncio.Lock()
-        """Held while a container gives up its addresses and takes them again."""
+        """A lock that is held while a container releases its IP addresses and reacquires them."""
 
     async def start_agent(self) -> None:
-        """Start ``_outside_agent``. Its container is labelled as a part of the project, and removed with that."""
+        """Start ``_outside_agent`` in a container that has the project's label, and so is removed with the project."""
         agent = await self._run(
             [sys.executable, "-m", _AGENT, str(self._folder / INIT_SOCKET)],
             [self._folder],
@@ -113,7 +118,7 @@ class ProjectControl:
         return sorted(found, key=lambda process: (process.started, process.pid))
 
     async def read(self, name: str, *patterns: str) -> dict[str, str]:
-        """Return the text of a container's files that match some patterns, by path."""
+        """Return the text of a container's files that match the glob patterns, keyed by path."""
         return await self.call(name, "read", patterns=patterns) or {}
 
     async def environment(self, name: str, process: ContainerProcess) -> dict[str, str]:
@@ -122,7 +127,10 @@ class ProjectControl:
         return dict(entry.partition("=")[::2] for entry in text.split("\0") if "=" in entry)
 
     async def run_beside(self, name: str, process: ContainerProcess, argv: Sequence[str]) -> tuple[int, str]:
-        """Run a command with a process's user, directory and variables. Return its exit status and its output."""
+        """Run a command in a container with the same user, working directory and environment as ``process``.
+
+        Returns the command's exit status and output.
+        """
         variables = await self.environment(name, process)
         made = await self.docker(
             name,
@@ -139,7 +147,11 @@ class ProjectControl:
         return (await self.docker(made["Id"], "exec_inspect"))["ExitCode"], output.decode(errors="replace")
 
     async def boot(self, name: str, addresses: Mapping[str, str]) -> None:
-        """Start a container at its former addresses, by network. The caller must hold ``addressing``."""
+        """Start a container with its previous IP addresses. The caller must hold the ``addressing`` lock.
+
+        Args:
+            addresses: The container's previous address in each network, keyed by network name.
+        """
         placeholders = await self.take_lower_addresses(addresses)
         try:
             await self.docker(name, "start")
@@ -147,9 +159,13 @@ class ProjectControl:
             await container.remove(*placeholders)
 
     async def take_lower_addresses(self, addresses: Mapping[str, str]) -> list[str]:
-        """Put an idle container on each free address below the given ones, by network, and return their ids.
+        """Occupy every free IP address below the given addresses with an idle container. Return the containers' ids.
 
-        Docker gives a starting container the lowest free address, whereas a machine keeps its own.
+        Docker gives a starting container the lowest free address. With the lower addresses taken, a restarted
+        container gets its previous address back, as a real machine would.
+
+        Args:
+            addresses: The address to reserve in each network, keyed by network name.
         """
         placeholders = []
         for network, address in addresses.items():
@@ -165,7 +181,10 @@ class ProjectControl:
         return placeholders
 
     async def _run(self, argv: Sequence[str], writable: Sequence[Path], **options: object) -> str:
-        """Start a container that sees this machine's programs and has only the stated privileges. Return its id."""
+        """Start a helper container that mounts this machine's programs, and return its id.
+
+        The container has no capabilities except those that ``options`` adds.
+        """
         options |= {"cap_drop": ["ALL"], "security_opt": ["no-new-privileges"], "read_only": True}
         folders = (*shared_folders(), Path(sys.prefix), Path(sys.base_prefix), *code_folders())
         visible = {folder: folder for folder in folders if folder != Path("/etc")}

@@ -1,6 +1,7 @@
-"""Records and removes a scratch Compose project, which has the name of its lab.
+"""Records and removes a scratch Compose project: a disposable copy of the user's project, named after its lab.
 
-Everything that carries the project's label is Outlast's own, so the record needs only the daemon.
+Every Docker resource with the project's label belongs to Outlast. The record therefore lists no resources,
+and only names the Docker daemon.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from outlast.hosts.state import SCRATCH_PROJECT
 from outlast.timeout_scaling import scaled_deadline_ns
 
 FILES: Final = "project"
-"""The directory, in the lab's, that holds the copies of the user's files. Containers write to it."""
+"""The subdirectory of the lab's directory that holds the copies of the user's files. Containers write to it."""
 _REMOVAL_TIMEOUT_S: Final = 120.0
 _KINDS: Final = {
     "container": {"force": True, "v": True},
@@ -32,25 +33,25 @@ _KINDS: Final = {
     "volume": {},
     "image": {"force": True},
 }
-"""The kinds of resources in the order of their removal, with the arguments for it."""
+"""The kinds of Docker resource, in order of removal, each with the arguments of its remove call."""
 _FOR_IPTABLES: Final = ("/etc/alternatives", "/run/xtables.lock")
 _FENCED: Final = "fenced"
 """A file in the lab's directory, which records that the project may have rules in this machine's firewall."""
 
 
 def record(folder: Path) -> None:
-    """Create the lab's directory. This must precede everything else of the project."""
+    """Create the lab's directory and record the daemon in it. Call this before creating any of the project."""
     folder.mkdir(mode=0o700)
     write_atomic(folder / SCRATCH_PROJECT, json.dumps({"daemon": address()}))
 
 
 def bridge_prefix(project: str) -> str:
-    """Return how the names of the project's bridges must begin. Linux allows them 15 characters."""
+    """Return the prefix for the names of the project's bridges. Linux limits a device name to 15 characters."""
     return f"ol-{project[-8:]}-"
 
 
 async def fence(folder: Path) -> None:
-    """Keep the containers from opening connections to this machine, or through it. Raises HostError.
+    """Add firewall rules that reject the containers' connections to or through this machine. Raises HostError.
 
     Docker lets even an internal network reach this machine's own ports, where a real database may listen.
     """
@@ -73,7 +74,10 @@ async def _change_firewall(folder: Path, script: str) -> None:
 
 
 async def remove(folder: Path) -> list[str]:
-    """Remove everything of the project but the lab's directory, as ``clear`` does."""
+    """Remove the project's Docker resources, images, files and firewall rules. Return a list of what was removed.
+
+    The lab's directory is kept.
+    """
     removed = await clear(folder, with_images=True)
     if (folder / _FENCED).exists():
         steps = (f"if iptables -w -C {rule}; then iptables -w -D {rule}; fi" for rule in _rules(folder.name))
@@ -83,14 +87,15 @@ async def remove(folder: Path) -> list[str]:
 
 
 async def clear(folder: Path, *, with_images: bool = False) -> list[str]:
-    """Remove the project's containers, networks, volumes and files, and return what they were.
+    """Remove the project's containers, networks, volumes and files, and return the resources' names.
 
     Raises HostError if something remains. The record then stays, so that the removal can be repeated.
     """
     choose(json.loads((folder / SCRATCH_PROJECT).read_text())["daemon"])
     removed: dict[str, None] = {}
     deadline = scaled_deadline_ns(_REMOVAL_TIMEOUT_S)
-    # The daemon may still be creating something for a Compose that was killed, so look again after each round.
+    # The daemon may still be creating resources for a Compose process that was killed, so list them again
+    # after each round.
     while found := await _listed(folder.name, with_images=with_images):
         removed |= dict.fromkeys(found)
         problems: list[str] = []
@@ -127,7 +132,7 @@ async def _listed(project: str, *, with_images: bool) -> list[str]:
 
 
 async def _remove(resource: str) -> str:
-    """Remove a resource. Return the daemon's objection, or ""."""
+    """Remove a Docker resource. Return the daemon's error message, or "" if the resource is gone."""
     kind, name = resource.split()
     try:
         await ask(resource, methodcaller(f"remove_{kind}", name, **_KINDS[kind]))
@@ -137,7 +142,7 @@ async def _remove(resource: str) -> str:
 
 
 async def set_owners(folder: Path, owners: Mapping[Path, tuple[int, int]]) -> None:
-    """Give paths in the lab's directory their users and groups, also if this process is not root."""
+    """Set the user and group of paths in the lab's directory. If permission is denied, do it in a root container."""
     refused: dict[tuple[int, int], list[Path]] = {}
     for path, owner in reversed(list(owners.items())):
         try:
@@ -151,7 +156,7 @@ async def set_owners(folder: Path, owners: Mapping[Path, tuple[int, int]]) -> No
 
 
 async def _run_as_root(folder: Path, argv: list[str], network_mode: str = "none", **options: object) -> None:
-    """Run one of this machine's programs in a container that can write only to the lab's directory."""
+    """Run one of this machine's programs as root, in a container whose only writable mount is the lab's directory."""
     visible = {shared: shared for shared in shared_folders() if shared != Path("/etc")}
     visible |= {path: path for path in map(Path, _FOR_IPTABLES) if path.exists()}
     options |= {"mounts": mounts([folder], visible, ()), "network_mode": network_mode}

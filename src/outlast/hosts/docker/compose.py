@@ -28,7 +28,7 @@ from outlast.timeout_scaling import scaled
 
 PROJECT: Final = "com.docker.compose.project"
 START_TIMEOUT_S: Final = 1800.0
-"""Compose may have to pull and build images first."""
+"""The timeout for starting a project, in seconds. It is long because Compose may have to pull and build images."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +126,7 @@ def record_start(lab_folder: Path, project: str, before: list[str]) -> None:
 async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
     """Remove the resources that a lab's project has gained since ``record_start``.
 
-    Returns the resources that were to be removed, and those that still remain afterwards.
+    Returns two lists: the resources that it tried to remove, and the resources that still exist afterwards.
     """
     record = json.loads((lab_folder / STARTED_PROJECT).read_text())
     choose(record["daemon"])

@@ -50,8 +50,8 @@ class ContainerPlan:
         role: "lab" for the lab's own container, or "" for a host.
         ports: A mapping from each container port to the port on the machine at which Docker publishes it.
         followed: Directories whose submounts, both present and future, are visible in the container.
-        has_own_files: Whether the image is a real one, as opposed to the empty image that mounts the
-            machine's files.
+        has_own_files: Whether the image contains its own programs. False for the default, empty image, into
+            which the machine's files are mounted.
     """
 
     name: str
@@ -189,7 +189,7 @@ async def remove(*ids: str) -> None:
         with contextlib.suppress(MissingError):
             ask_now("removing a container", lambda daemon: daemon.remove_container(own, force=True, v=True))
 
-    # asyncio's default pool can have fewer threads than a lab has containers.
+    # Use a dedicated pool, because asyncio's default pool can have fewer threads than a lab has containers.
     with ThreadPoolExecutor(len(ids) or 1) as threads:
         await asyncio.gather(*(asyncio.wrap_future(threads.submit(remove_one, own)) for own in ids))
 

@@ -18,7 +18,10 @@ from outlast.hosts.ports import port_holder
 from outlast.timeout_scaling import scaled
 
 API_MIN: Final = "1.40"
-"""The API of Docker 19.03, the first release that supports non-recursive bind mounts."""
+"""The oldest supported Docker API version.
+
+This is the API of Docker 19.03, the first release that supports non-recursive bind mounts.
+"""
 
 FREE_BYTES_MIN: Final = 8 << 20
 TIMEOUT_S: Final = 30.0
@@ -28,14 +31,17 @@ _TAKEN_PORT: Final = re.compile(r"127\.0\.0\.1:(\d+)\b.*(?:already allocated|alr
 
 
 def address() -> str:
-    """Return a reference to the current daemon, for ``choose``. Raises UnavailableError for a missing context."""
+    """Return a string that identifies the current daemon and can be passed to ``choose``.
+
+    Raises UnavailableError if the selected Docker context is missing.
+    """
     return endpoint.current().reference
 
 
 def choose(where: str) -> None:
     """Use this daemon from now on, overriding the user's environment.
 
-    A lab must be managed by the daemon that created it, even if the user has since selected another one.
+    A lab must be managed by the daemon that created it, even if the user has since selected another daemon.
     """
     endpoint.select(where)
 

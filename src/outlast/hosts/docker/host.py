@@ -47,7 +47,7 @@ class DockerHost(AgentHost):
         """
         await container.start(self.plan)
         if self.disk is not None:
-            self.disk.renew_pace()  # each start creates a new control group
+            self.disk.renew_pace()  # reapply the I/O limits, because each start creates a new control group
         await ask_agent(self.lab_folder / INIT_SOCKET, {"op": "tie", "host": self.name})
         wired: Message = {"op": "attach", "host": self.name, "address": self.address}
         await ask_agent(self.lab_folder / WIRES_SOCKET, wired)
@@ -67,7 +67,7 @@ class DockerHost(AgentHost):
         write all of these files to disk first.
         """
         with contextlib.suppress(HostError, OSError):
-            async with asyncio.timeout(scaled(1.0)):  # the container may have been paused
+            async with asyncio.timeout(scaled(1.0)):  # a paused container would never reply
                 await self.signal(signal.SIGKILL, pids=[1], tree=True)
             for folder in filter(Path.is_dir, list(self.folder.iterdir())):
                 await asyncio.to_thread(shutil.rmtree, folder, True)

@@ -1,8 +1,9 @@
 """The images from which a lab's containers are created.
 
-By default, a container mounts this machine's own files read-only, so it sees what a namespace host sees. Its
-image has no files, only the root directory's symlinks and mount points, and is built almost instantly.
-Alternatively, a lab can use a real image: either Outlast's Debian image or one of the user's.
+By default, a container mounts this machine's own files read-only, so it sees the same files as a host in a
+namespace lab. The default image has no files, only the root directory's symlinks and mount points, and is
+built almost instantly. Alternatively, a lab can use a real image: either Outlast's Debian image or one of the
+user's.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ LABEL: Final = "org.outlast.image"
 DEBIAN: Final = f"{REPOSITORY}:debian"
 BUILD_SILENCE_S: Final = 600.0
 PRIVATE: Final = frozenset(("boot", "dev", "lost+found", "proc", "run", "sys", "tmp", "var"))
-"""Top-level directories that are not shared from the machine. A container has its own, or does not need them."""
+"""Top-level directories of the machine that are not mounted into containers.
+
+A container either has a private version of each directory or does not need it.
+"""
 
 
 def shared_folders(root: Path = Path("/")) -> list[Path]:
@@ -72,7 +76,7 @@ async def debian_image(base: str | None, progress: Callable[[str], None]) -> str
             tag=DEBIAN,
             buildargs={"BASE": base} if base else {},
             labels={LABEL: "debian"},
-            network_mode="host",  # a daemon may have no default bridge
+            network_mode="host",  # the daemon may have no default bridge network
             forcerm=True,
             decode=True,
             timeout=scaled(BUILD_SILENCE_S),
@@ -156,7 +160,7 @@ def mounts(
     Args:
         writable: Directories to mount writable.
         visible: Read-only mounts, as a mapping from the path in the container to the path on the machine.
-        followed: See ``ContainerPlan``.
+        followed: Directories to mount writable, together with their present and future submounts.
     """
     read_only = dict.fromkeys(visible, True)
     return [
@@ -165,7 +169,8 @@ def mounts(
             "Source": str(visible.get(place, place)),
             "Target": str(place),
             "ReadOnly": is_read_only,
-            # By default, exclude submounts, or one container would keep another's file systems busy.
+            # By default, exclude submounts. Otherwise one container would keep another container's file
+            # systems busy.
             "BindOptions": {"Propagation": "rslave"}
             if place in followed
             else {"NonRecursive": True, "Propagation": "rprivate"},

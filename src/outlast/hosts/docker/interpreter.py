@@ -1,8 +1,8 @@
 """Mounts the running Python interpreter into containers, so that an image does not need its own Python.
 
 The interpreter is mounted together with its dynamic loader and C library under ``MACHINE``, where they hide
-none of the image's files. A wrapper script at ``sys.executable`` starts it, and packages keep their paths, so
-commands are the same inside and outside the container.
+none of the image's files. A wrapper script at ``sys.executable`` starts the interpreter, and packages keep
+their paths, so commands are the same inside and outside the container.
 
 Sources: ld.so(8); Python's documentation of PYTHONHOME, and Modules/getpath.py for PYTHONEXECUTABLE.
 """
@@ -26,7 +26,7 @@ MACHINE: Final = Path("/opt/outlast/machine")
 
 
 def is_mounted() -> bool:
-    """Return whether this process is running on the mounted interpreter, inside a container of a real image."""
+    """Return whether this process runs on the mounted interpreter, in a container of a non-default image."""
     return Path(sys.base_prefix).is_relative_to(MACHINE)
 
 

@@ -134,7 +134,7 @@ class DockerLab(AgentLab[DockerHost]):
 
     @property
     def is_orphan(self) -> bool:
-        """Whether the lab started, was never released, and has stopped, as happens when its creator dies."""
+        """Whether the lab has stopped without being released, as happens when the process that created it dies."""
         return not self.is_released and (self.folder / STARTED).exists() and not self.is_running
 
     async def preload(self, modules: Sequence[str]) -> None:
@@ -162,7 +162,8 @@ class DockerLab(AgentLab[DockerHost]):
 
     async def destroy(self) -> None:
         """Remove the lab's containers, then its network, then its directory. Safe to repeat."""
-        throttle.end_all(self.folder)  # a process that is blocked on a slow disk cannot be killed
+        # Lift the I/O limits first, because a process that is blocked on a slow disk cannot be killed.
+        throttle.end_all(self.folder)
         await asyncio.gather(*(host.discard() for host in self._hosts.values()))
         if self._line is not None:
             os.close(self._line)
@@ -227,7 +228,7 @@ class DockerLab(AgentLab[DockerHost]):
         await container.start(own)
         self._line = hold(
             self.folder / INIT_SOCKET
-        ).detach()  # keep the connection open for the life of this process, not just of this object
+        ).detach()  # detached, so that the connection stays open until this process exits
         for other in (WIRES_SOCKET, GATE_SOCKET):
             await self._wait_for_socket(other)
         (self.folder / STARTED).touch()

@@ -1,7 +1,7 @@
 """Manages a lab's Docker network.
 
-Labs in the same state directory that name the same network share it. The clusters of one Pgpool-II balancer
-file do this, for example. The last lab to leave removes the network.
+Labs in the same state directory share a network if they use the same network name. For example, the clusters
+behind one Pgpool-II balancer share a network. The last lab to leave removes the network.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from outlast.hosts.docker.daemon import MissingError, ask
 
 
 async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
-    """Create the network unless another lab already has, and return its highest free address.
+    """Create the network unless another lab has already created it, and return its highest free address.
 
     Raises UnavailableError if the name or the subnet is used by a network that this lab cannot share.
     """
@@ -69,7 +69,7 @@ async def _inspect(name: str) -> Any:
         there = await ask(f"network {name}", lambda daemon: daemon.inspect_network(name))
     except MissingError:
         return None
-    return there if there["Name"] == name else None  # the daemon also matches a name as an id prefix
+    return there if there["Name"] == name else None  # the daemon also matches id prefixes
 
 
 def _is_ours(network: Any, lab_folder: Path) -> bool:

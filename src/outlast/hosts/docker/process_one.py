@@ -2,12 +2,13 @@
 
     python -m outlast.hosts.docker.process_one FOLDER ADDRESS [lab]
 
-In a host's container, this is an agent that also manages the container's network (see agent/host_network.py). In
-the lab's own container, it is an agent that starts the gate and the wires process.
+In a host's container, this is an agent that also manages the container's network (see agent/host_network.py).
+In the lab's own container, it is an agent that starts the port forwarder and the network helper process.
 
-Lifetimes are linked by "lines": a container exits when the line, an open connection to its agent, is closed.
-The lab's container holds a line to each host, so the hosts stop when it does. Until the lab is released, the
-Outlast process that created it holds a line to the lab's container.
+A "line" is an open connection to a container's agent. The container exits when its line is closed, which ties
+its lifetime to the process at the other end. The lab's container holds a line to each host, so the hosts stop
+when it does. Until the lab is released, the Outlast process that created it holds a line to the lab's
+container.
 """
 
 from __future__ import annotations
@@ -33,7 +34,11 @@ _ANSWER_TIMEOUT_S: Final = 15.0
 
 
 class ContainerAgent(HostAgent):
-    """An agent that exits when the holder of its line disconnects. ``folder`` is the host's or lab's directory."""
+    """The agent of a container, which exits when the connection that keeps it alive (its "line") is closed.
+
+    Args:
+        folder: The directory of the host or lab.
+    """
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -42,7 +47,7 @@ class ContainerAgent(HostAgent):
         self.server.handlers |= {"hold": self._hold, "release": self._let_go, "tie": self._tie}
 
     def caller_left(self, caller: socket.socket) -> None:
-        """Exit if the caller was holding this container's line."""
+        """Exit if the caller held the connection that keeps this container alive."""
         if caller is self._holder:
             os._exit(0)
         super().caller_left(caller)
@@ -58,7 +63,7 @@ class ContainerAgent(HostAgent):
         return {}
 
     def _tie(self, message: messages.Message, _fds: list[int], _caller: socket.socket) -> messages.Message:
-        """Open and hold a line to one of this lab's hosts, so that the host stops when the lab does."""
+        """Hold a connection to the agent of one of this lab's hosts, so that the host stops when the lab does."""
         name = str(message["host"])
         if (old := self._lines.pop(name, None)) is not None:
             old.close()
@@ -67,7 +72,7 @@ class ContainerAgent(HostAgent):
 
 
 def hold(agent: Path) -> socket.socket:
-    """Open a line to a container's agent. When the connection closes, for any reason, the container exits."""
+    """Open the connection that keeps a container alive. When it closes, for any reason, the container exits."""
     line = messages.connect(agent, _ANSWER_TIMEOUT_S)
     messages.send(line, {"op": "hold"})
     messages.receive(line)

@@ -51,7 +51,7 @@ class BridgeRules(RuleTable):
             self._tell_kernel()
         if old is not None:
             self._unbundled.discard(old)
-            os.close(old.process)  # close it last, so that the new host's pidfd gets a different number
+            os.close(old.process)  # Close the old pidfd last, so that the new pidfd gets a different number.
 
     def _tell_kernel(self) -> None:
         """Update the kernel's configuration to match the current rules.

@@ -69,7 +69,7 @@ class NetnsHost(AgentHost):
         self._is_on = False
 
     async def _preload(self, modules: Sequence[str]) -> None:
-        """Import modules in the host's init, so that the Python functions it starts later inherit them."""
+        """Import modules in the host's init process, so that Python functions started later inherit the imports."""
         await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 
     async def plug(self, plugged: bool) -> None:

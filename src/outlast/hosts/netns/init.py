@@ -25,8 +25,12 @@ HOST_NAMESPACES: Final = (
 class Init(HostAgent):
     """The init process of the lab or host whose directory is ``folder``.
 
-    ``writable`` and ``visible`` are described in ``syscalls.isolate_mounts``. New hosts inherit them, except
-    that a host cannot write to the lab's own directory or to those of other hosts.
+    New hosts inherit ``writable`` and ``visible``, except that a host cannot write to the lab's directory or
+    to another host's directory.
+
+    Args:
+        writable: Directories that stay writable.
+        visible: Directories that stay visible even under a private mount such as /tmp.
     """
 
     def __init__(self, folder: Path, writable: Sequence[Path], visible: Sequence[Path]) -> None:

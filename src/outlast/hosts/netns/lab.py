@@ -63,14 +63,14 @@ class NetnsLab(AgentLab[NetnsHost]):
     ) -> NetnsLab:
         """Create a lab in ``folder``, which must not exist.
 
-        Until the lab is released, it stops when this process exits for any reason.
+        The lab stops when this process exits for any reason, unless ``release`` has been called.
 
         Args:
             disks_for: The hosts that get their own disk.
             clocks_for: The hosts that get their own wall clock.
             shared: Subdirectories of the lab's directory that every host may write to.
-            also_visible: See ``LabPlan.visible``.
-            volumes: See ``LabPlan.volumes``.
+            also_visible: Extra directories that stay visible even under a private mount such as /tmp.
+            volumes: Shared directories that each get their own disk.
 
         Raises:
             UnavailableError: The kernel does not allow this user to create namespaces, or lacks pidfd_open.
@@ -112,7 +112,7 @@ class NetnsLab(AgentLab[NetnsHost]):
     def open(cls, folder: Path) -> NetnsLab:
         """Open an existing lab.
 
-        Raises HostError if ``folder`` does not contain one or its init does not respond.
+        Raises HostError if ``folder`` contains no lab, or if the lab's init process does not respond.
         """
         saved = saved_lab(folder)
         lab = cls(folder, ipaddress.IPv4Network(saved["subnet"]))
@@ -126,7 +126,7 @@ class NetnsLab(AgentLab[NetnsHost]):
 
     @property
     def is_orphan(self) -> bool:
-        """Whether the lab started, was never released, and has stopped, as happens when its creator dies."""
+        """Whether the lab has stopped without being released, as happens when the process that created it dies."""
         return not self.is_released and (self.folder / PID_NAME).exists() and not self.is_running
 
     @property
@@ -141,7 +141,8 @@ class NetnsLab(AgentLab[NetnsHost]):
 
     async def destroy(self) -> None:
         """Kill the lab's init, wait until all its processes are gone, and remove its directory. Safe to repeat."""
-        throttle.end_all(self.folder)  # a process that is blocked on a slow disk cannot be killed
+        # Lift the I/O limits first, because a process that is blocked on a slow disk cannot be killed.
+        throttle.end_all(self.folder)
         await self.end()
         await asyncio.to_thread(memory.free_all, self.folder)
         await asyncio.to_thread(disks.remove, self.folder)
@@ -179,7 +180,8 @@ class NetnsLab(AgentLab[NetnsHost]):
             "-m",
             "outlast.hosts.netns.launch",
             str(self.folder),
-            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},  # an init may import numpy and then fork
+            # The init process may import numpy and then fork, so it must not start BLAS threads.
+            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
             stdin=reader,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
@@ -222,7 +224,7 @@ def _require_pidfds() -> None:
 
 
 def _hosts_on(folder: Path) -> frozenset[str]:
-    """Return the names of the hosts that are on, which is none if the lab has stopped.
+    """Return the names of the hosts that are on. The set is empty if the lab has stopped.
 
     The init replies only after it finishes its current request, which may be a power-off for an Outlast
     process that has since died. Raises HostError if it does not reply in time.

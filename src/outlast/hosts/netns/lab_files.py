@@ -15,8 +15,8 @@ PID_NAME: Final = "init.json"
 class LaunchPlan:
     """The launcher's configuration.
 
-    The launcher's stdin is the lab's lifeline: until the lab is released, it stops when the other end of that
-    pipe is closed.
+    The launcher's stdin is the lab's lifeline: the lab stops when the other end of that pipe is closed,
+    unless the lab has been released.
 
     Attributes:
         name: The lab's name.

@@ -34,11 +34,12 @@ def main(folder: Path) -> int:
 
 
 def _launch_and_reap(folder: Path) -> NoReturn:
-    """Launch the lab and remain its init's parent, by executing a ``tail --pid`` that exits when the init does.
+    """Launch the lab, and stay alive as the parent of the lab's init process.
 
-    A parent that ignores SIGCHLD leaves no zombie, so the lab's namespaces disappear as soon as its init
-    exits. The machine's process 1 could take a second to reap the init, and in a container it might never do
-    so. Sources: wait(2), prctl(2).
+    To wait, this process executes ``tail --pid``, which exits when the init does. A parent that ignores
+    SIGCHLD leaves no zombie, so the lab's namespaces disappear as soon as its init exits. The machine's
+    process 1 could take a second to reap the init, and in a container it might never do so. Sources: wait(2),
+    prctl(2).
     """
     syscalls.adopt_orphans()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
@@ -85,7 +86,8 @@ def _launch(folder: Path, parent: int) -> int:
         os.close(go_reader)
         _become_init(folder, plan, log, ready_writer, lifeline)
     os.close(ready_writer)
-    # Record the pid before the init does anything, so that it can be found again whatever happens next.
+    # Record the pid before the init process does anything, so that the process can be found again after a
+    # crash.
     write_atomic(folder / PID_NAME, json.dumps({"pid": pid, "start_ticks": process_start_ticks(pid)}))
     os.write(parent, b"%d" % pid)
     os.write(go_writer, b"g")
@@ -96,7 +98,7 @@ def _launch(folder: Path, parent: int) -> int:
 
 
 def _leave_machine(uid: int, gid: int) -> None:
-    """Enter new namespaces. Without the necessary privileges, also create a user namespace and be root in it."""
+    """Enter new namespaces. If that needs privileges that this process lacks, become root in a new user namespace."""
     if uid == 0:
         try:
             syscalls.unshare(HOST_NAMESPACES)

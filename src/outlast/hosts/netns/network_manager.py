@@ -1,4 +1,4 @@
-"""The wires process of a namespace lab, which manages the bridge and one veth pair for each host.
+"""The network helper process ("wires") of a namespace lab. It manages the bridge and each host's veth pair.
 
 Network faults are applied by bridge_rules.py. This is a separate process so that the init processes contain
 no netlink code. It enters a host's network namespace when necessary, and then returns to the lab's.
@@ -26,7 +26,7 @@ PORT: Final = "eth0"
 
 
 class Wires:
-    """The wires process. It takes requests on a Unix socket in the lab's directory."""
+    """The lab's network helper process. It takes requests on a Unix socket in the lab's directory."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -91,7 +91,7 @@ class Wires:
         return {"found": index is not None}
 
     def _remove(self, name: str) -> None:
-        """Remove a device left by an earlier boot of a host, which the kernel may not have cleaned up yet."""
+        """Remove a device left by an earlier boot of a host, if the kernel has not cleaned it up yet."""
         index = index_of(name)
         if index is not None:
             try:
