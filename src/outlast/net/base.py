@@ -13,7 +13,7 @@ NETEM_DELAY_MS_MAX: Final = 1000.0
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """The impairments to apply to packets. The default is no impairment.
+    """The impairments to apply to packets, such as delay and loss. The default is no impairment.
 
     The three percentages apply to packets as they appear on the wire, with a separate random draw for each
     packet. Raises ValueError if a value is out of range.
@@ -174,7 +174,7 @@ class Measurement:
         received: The number of distinct datagrams that arrived.
         duplicates: The number of extra copies that arrived.
         corrupted: The number of datagrams that the receiver's kernel dropped because of a bad checksum.
-        overtaken: The number of datagrams that arrived after one that was sent later.
+        overtaken: The number of datagrams that arrived after a datagram that was sent later.
         delays_ms: The one-way delays in order of arrival. If there are many thousands, this is a sample.
         rate_kbit: The throughput in kbit/s, or None if it was not measured.
     """
@@ -214,7 +214,7 @@ class Conversation:
     Attributes:
         connect_ms: The duration of the handshake.
         answer_ms: The time from sending a request until its response arrived.
-        close_ms: The time from the destination's close until the source saw it.
+        close_ms: The time from the destination's close until the source saw the close.
     """
 
     source: str
@@ -233,7 +233,7 @@ class Net(Protocol):
     def unavailable(self, conditions: Conditions) -> str | None:
         """Return the reason why this kernel or user cannot apply the conditions, or None if it can.
 
-        The answer comes from actually trying the kernel features.
+        Support is detected by trying out the kernel features.
         """
         ...
 
@@ -242,11 +242,11 @@ class Net(Protocol):
         ...
 
     def mechanisms(self) -> Mapping[str, str | None]:
-        """Return a mapping from each ``KernelPart`` to the reason why it is unavailable, or to None."""
+        """Return, for each ``KernelPart``, the reason why it is unavailable, or None if it is available."""
         ...
 
     async def plan(self, rules: Sequence[Rule]) -> RulePlan:
-        """Assign the rules ids that have never been used in this lab, without applying them.
+        """Give each rule an id that has never been used in this lab. The rules are not applied yet.
 
         This lets the caller record which rules to heal before it applies them. Raises HostError for an
         unknown host.
@@ -254,7 +254,7 @@ class Net(Protocol):
         ...
 
     async def apply(self, rules: Sequence[Rule]) -> None:
-        """Activate planned rules together, in addition to those that are already active.
+        """Activate planned rules together, in addition to the rules that are already active.
 
         Raises HostError if a rule has no id from ``plan`` or is already active, or if the kernel rejects it.
         """

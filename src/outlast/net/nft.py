@@ -47,13 +47,14 @@ _TCP: Final = b"\x06"
 _ICMPV6: Final = b"\x3a"
 _FLAG_FIN, _FLAG_PSH = 0x01, 0x08
 _PLAIN_ACK_BYTES_MAX: Final = 80  # 20 for the IP header, 20 for the TCP header, 40 for TCP options
-_MARK_OF_DUPLICATE: Final = 0x48464450  # "HFDP"; a mark is cleared when a packet leaves its namespace
+# "HFDP" in ASCII; the mark is cleared when a packet leaves its namespace
+_MARK_OF_DUPLICATE: Final = 0x48464450
 _QUEUE_BYPASS: Final = 1
 _LOOKUP_INVERTED: Final = 1
 NUMGEN_MODULUS: Final = 1_000_000
 
 Expression = bytes
-"""One encoded expression."""
+"""The type of one encoded nftables expression."""
 
 
 # Tables, chains, sets and rules
@@ -125,7 +126,7 @@ def delete_rules(family: int, table: str, chain: str) -> NetlinkMessage:
 
 
 def is_ipv4() -> list[Expression]:
-    """Match IPv4 packets, in a family that sees frames of every protocol."""
+    """Match IPv4 packets. This is needed in table families that see frames of every protocol, such as bridge."""
     return [_meta(_META_PROTOCOL), _compare(_EQUAL, _ETHERTYPE_IPV4)]
 
 
@@ -141,9 +142,10 @@ def address_is(address: str, *, source: bool) -> list[Expression]:
 
 
 def header_has(address: str, *, source: bool) -> list[Expression]:
-    """Match a source or destination address, in a table that sees only its IP version.
+    """Match a source or destination IP address, without checking the packet's IP version.
 
-    In such a table, a test of the version would make nft 1.0.6 abort whenever it lists the machine's rules.
+    Use this in a table that sees only one IP version. In such a table, a version check would make nft 1.0.6
+    abort whenever it lists the machine's rules.
     """
     packed = ipaddress.ip_address(address).packed
     offset = 12 if len(packed) == 4 else 8
@@ -152,7 +154,7 @@ def header_has(address: str, *, source: bool) -> list[Expression]:
 
 
 def arp_between(sender: str, target: str) -> list[Expression]:
-    """Match the ARP requests and replies in which one IPv4 address speaks to another."""
+    """Match ARP requests and replies that have these sender and target IPv4 addresses."""
     return [
         _payload(_NETWORK_HEADER, 14, 4),
         _compare(_EQUAL, ipaddress.IPv4Address(sender).packed),
@@ -232,7 +234,7 @@ def is_original() -> list[Expression]:
     return [_meta(_META_MARK), _compare(_NOT_EQUAL, struct.pack("=I", _MARK_OF_DUPLICATE))]
 
 
-# Actions
+# Interface matches and actions
 
 
 def crosses_cable(*, comes: bool) -> list[Expression]:

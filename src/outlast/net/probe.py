@@ -22,7 +22,7 @@ _SO_TIMESTAMPNS: Final = 35
 _TIMESPEC: Final = struct.Struct("@ll")
 _COUNT_MAX: Final = 1_000_000
 _DELAYS_MAX: Final = 5000
-_QUIET_NS: Final = 5_000_000  # the wait for duplicates, which arrive soon after the original
+_QUIET_NS: Final = 5_000_000  # how long to wait for duplicates once every datagram has arrived
 _BUFFER_BYTES: Final = 4 * 1024 * 1024
 _HEADERS_BYTES: Final = 8 + 20 + 14  # UDP, IP and Ethernet headers, which count towards bandwidth
 
@@ -31,7 +31,7 @@ _HEADERS_BYTES: Final = 8 + 20 + 14  # UDP, IP and Ethernet headers, which count
 class Plan:
     """The schedule of a probe.
 
-    It sends ``count`` datagrams of ``size_bytes`` each, ``interval_ns`` apart, and then waits up to
+    The probe sends ``count`` datagrams of ``size_bytes`` each, ``interval_ns`` apart, and then waits up to
     ``patience_ns`` for them to arrive.
     """
 

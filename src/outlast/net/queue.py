@@ -40,12 +40,12 @@ _SO_RCVBUFFORCE: Final = 33
 
 _PACKETS_MAX: Final = 1_000_000
 _BUFFER_BYTES: Final = 64 * 1024 * 1024
-_BURST: Final = 256  # the most packets to read before releasing those that are due
+_BURST: Final = 256  # the most packets to read at once, so that due packets are released on time
 _STRAGGLERS_S: Final = 0.003
 _LAST_ID: Final = 0x7FFFFFFF
-_ID_PLACE: Final = (
-    HEADER.size + 4 + 4
-)  # after the netlink header, the family header and the first attribute's header
+# The offset of the packet id in a queue message: after the netlink header, the family header and the first
+# attribute's header.
+_ID_PLACE: Final = HEADER.size + 4 + 4
 _ATTRIBUTES_PLACE: Final = HEADER.size + 4
 _packet_id = struct.Struct(">I").unpack_from
 
@@ -67,7 +67,8 @@ class Queue:
         self.socket = self.netlink.socket
         with contextlib.suppress(OSError):
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-            # Exceed the system-wide limit. An ordinary user may not, and keeps the capped size set above.
+            # Force a buffer larger than the system-wide limit. For an unprivileged user this fails, and the
+            # capped size set above stays in effect.
             self.socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
         self.socket.setsockopt(_SOL_NETLINK, _NETLINK_NO_ENOBUFS, 1)
         copy = (0xFFFF, _COPY_PACKET) if whole else (0, _COPY_META)
@@ -251,8 +252,9 @@ def serve(handlers: Mapping[int, Handler], control: socket.socket) -> None:
 
     Args:
         handlers: The handlers, keyed by the numbers that ``control`` uses for them.
-        control: Receives the numbers of the handlers to stop, as 32-bit integers. Their packets are released,
-            and then ``done`` is sent in reply. Closing the other end stops all handlers.
+        control: A socket that receives the numbers of the handlers to stop, as 32-bit integers. Those
+            handlers' packets are released, and then ``done`` is sent in reply. Closing the other end stops
+            all handlers.
     """
     live = dict(handlers)
     while live:

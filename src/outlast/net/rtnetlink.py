@@ -56,7 +56,7 @@ _ETHERNET: Final = 1
 _RATE: Final = struct.Struct("=BBHhHI")  # cell_log, link layer, overhead, cell_align, mpu, bytes a second
 _RATE_MAX: Final = 0xFFFFFFFF
 _NETEM: Final = struct.Struct("=IIIIII")  # tc_netem_qopt: latency, limit, loss, gap, duplicate, jitter
-_NETEM_PACKETS_MAX: Final = 1_000_000  # netem drops packets beyond its limit
+_NETEM_PACKETS_MAX: Final = 1_000_000  # set high, because netem drops packets beyond its queue limit
 _TICK_NS: Final = 64  # the packet scheduler's unit of time: PSCHED_SHIFT in net/pkt_sched.h
 
 
@@ -76,7 +76,8 @@ class RtNetlink(Netlink):
     def add_pair(self, near: str, far: str, mac: str, pid: int) -> None:
         """Create a veth pair.
 
-        ``near`` stays here, and ``far`` gets ``mac`` and goes to the namespace of ``pid``.
+        The device ``near`` stays in this namespace. The device ``far`` gets the address ``mac`` and moves to
+        the network namespace of the process ``pid``.
         """
         peer = _LINK.pack(0, 0, 0, 0, 0) + b"".join(
             (
@@ -117,7 +118,7 @@ class RtNetlink(Netlink):
         self._ask(_DEL_ADDRESS, _address(index, interface))
 
     def pin_neighbour(self, index: int, address: str, mac: bytes) -> None:
-        """Add a permanent ARP entry for an IPv4 address, or replace the present one."""
+        """Add or replace a permanent ARP entry for an IPv4 address."""
         self._ask(
             _NEW_NEIGHBOUR,
             _NEIGHBOUR.pack(socket.AF_INET, index, _PERMANENT, 0, 0),
@@ -184,7 +185,7 @@ def index_of(name: str) -> int | None:
     try:
         return socket.if_nametoindex(name)
     except OSError as error:
-        if error.errno not in (None, errno.ENODEV):  # Python raises this error without an errno
+        if error.errno not in (None, errno.ENODEV):  # Python reports a missing device without an errno
             raise
         return None
 

@@ -1,7 +1,7 @@
 """Translates network rules into nftables batches and traffic classes.
 
 The functions are pure: the same rules always produce the same messages, whatever the kernel's previous state.
-Each table is replaced completely in one transaction, so all of its changes take effect at the same packet.
+Each table is replaced completely in one transaction, so all of its changes take effect atomically.
 
 When Outlast owns the bridge, there are three kinds of table:
 
@@ -11,12 +11,12 @@ When Outlast owns the bridge, there are three kinds of table:
 - A queue table, at the prerouting hook in a host's namespace, diverts packets to one queue, which delays or
   corrupts them.
 
-The bridge table applies automatically to a host that is powered on again, whereas the others are recreated
-for it. All three identify a host by its MAC address, so a rule also covers a virtual IP for as long as the
-host holds it.
+The bridge table applies automatically to a host that is powered on again, whereas the port and queue tables
+are recreated for that host. All three identify a host by its MAC address, so a rule also covers a virtual IP
+for as long as the host holds it.
 
-When Outlast cannot filter on the bridge, each host has these tables in its own namespace instead of the first
-two:
+When Outlast cannot filter on the bridge, each host has these tables in its own namespace instead of the
+bridge and port tables:
 
 - The host table drops received packets at prerouting, and assigns sent packets to traffic classes at
   postrouting.
@@ -70,10 +70,11 @@ def pairs(rule: Rule) -> Iterator[Pair]:
 
 
 def with_netem(rules: Sequence[Rule]) -> list[Rule]:
-    """Return the rules, with ``by_netem`` set on those whose delay netem will produce.
+    """Return the rules, with ``by_netem`` set on each rule whose delay netem will produce.
 
-    A packet can pass through only one traffic class. On each link, a bandwidth limit has priority for that
-    class, followed by the oldest delay that suits netem. Any other delays use NFQUEUE, so that they add up.
+    A packet can pass through only one traffic class. On each link, a bandwidth limit gets that class if there
+    is one. Otherwise the oldest delay that netem can produce gets it. Any other delays use NFQUEUE, so that
+    they add up.
     """
     taken = {pair for rule in rules if rule.conditions.rate_kbit for pair in pairs(rule)}
     chosen = []
@@ -121,7 +122,7 @@ def damaged_queue(rule: Rule) -> int:
 def counts_packets(rule: Rule) -> bool:
     """Return whether a rule must see individual packets.
 
-    A virtual link normally carries them merged into GSO packets of up to 64 KiB.
+    A virtual link normally carries packets merged into GSO packets of up to 64 KiB.
     """
     wanted = rule.conditions
     shares = wanted.loss_percent, wanted.duplicate_percent, wanted.corrupt_percent
@@ -132,8 +133,9 @@ def bridge_table(rules: Sequence[Rule], ports: Mapping[str, int] | None = None) 
     """Return the batch that replaces the bridge table, or removes it if no rule needs it.
 
     Args:
-        ports: The index of each powered-on host's bridge port, by address. A cut needs it for multicast, such as
-            VRRP's adverts, whose MAC address names no host.
+        ports: The index of each powered-on host's bridge port, by address. A partition uses the ports to
+            block multicast frames, such as VRRP advertisements, because their destination MAC address
+            identifies no host.
     """
     table = _Table(nft.FAMILY_BRIDGE, by_mac=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)
@@ -169,7 +171,7 @@ def sending_classes(rules: Sequence[Rule], address: str) -> list[TrafficClass]:
 
 
 def host_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
-    """Return the batch that replaces one host's host table, or removes it if no rule needs it."""
+    """Return the batch that replaces the table that filters a host's own traffic, or removes it if it is unused."""
     table = _Table(nft.FAMILY_IPV4)
     table.chain(_RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 1)
     table.chain(_SENT, nft.HOOK_POSTROUTING, 0)
@@ -221,12 +223,16 @@ def cut_table(
 ) -> list[NetlinkMessage]:
     """Return the batch that partitions one machine from its peers, without changing anything on the peers.
 
-    The machine drops the matching packets that it sends as well as those that it receives. A peer may be
-    ``ANY_SERVER``. For ``owned``, see ``nft.new_table``; for the last two arguments, ``silence_table``.
+    The machine drops the matching packets in both directions. A peer may be ``ANY_SERVER``.
 
     Args:
-        virtual: The addresses that move between the machines. If given, a cut of all traffic also covers them,
-            the machine's other addresses, and VRRP's multicast.
+        address: The machine's own address.
+        owned: Whether the kernel removes the table when the socket that created it is closed.
+        virtual: The virtual IPs that move between the machines. If given, a partition that blocks all traffic
+            also covers these IPs, the machine's other addresses, and VRRP's multicast.
+        open_ports: Local TCP ports that stay reachable.
+        callers: If given, only these remote (address, port) pairs can use ``open_ports``. Port 0 matches any
+            port.
     """
     table = _Table(nft.FAMILY_IPV4, name, owned=owned)
     for chain, hook, end in ((_SENT, nft.HOOK_POSTROUTING, 0), (_RECEIVED, nft.HOOK_PREROUTING, 1)):
@@ -257,8 +263,9 @@ def silence_table(
     Loopback traffic is not affected.
 
     Args:
-        callers: If given, only these addresses and ports can use ``open_ports``. Port 0 stands for any.
-        owned: See ``nft.new_table``.
+        callers: If given, only these remote (address, port) pairs can use ``open_ports``. Port 0 matches any
+            port.
+        owned: Whether the kernel removes the table when the socket that created it is closed.
     """
     table = _Table(nft.FAMILY_INET, name, owned=owned)
     for chain, hook, comes in ((_SENT, nft.HOOK_POSTROUTING, False), (_RECEIVED, nft.HOOK_PREROUTING, True)):
@@ -272,7 +279,7 @@ def silence_table(
 
 
 def arp_silence_table(name: str, spared: Collection[Pair]) -> list[NetlinkMessage]:
-    """Return the batch that keeps a machine from sending ARP, except between these IPv4 addresses."""
+    """Return the batch that drops a machine's outgoing ARP packets, except for the ``spared`` address pairs."""
     table = _Table(nft.FAMILY_ARP, name)
     table.chain(_SENT, nft.HOOK_ARP_OUT, 0)
     for sender, target in spared:
@@ -311,9 +318,9 @@ def queue_table(
     """Return the batch that diverts a rule's packets to a queue on the host at ``address``.
 
     Args:
-        damages: True for the queue that corrupts packets, False for the one that delays them.
-        native: See ``nft.queue``.
-        by_mac: See ``_Table``.
+        damages: True for the queue that corrupts packets, False for the queue that delays them.
+        native: Whether to use the nftables queue expression instead of the iptables NFQUEUE target.
+        by_mac: Whether to identify hosts by MAC address instead of by IP address.
     """
     queue = damaged_queue(rule) if damages else held_queue(rule)
     table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue), by_mac)
@@ -383,7 +390,7 @@ class _Table:
         self._rules.append(nft.new_rule(self.family, self.name, chain, [*sort, *expressions]))
 
     def spare(self, chain: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]]) -> None:
-        """Accept the TCP connections to some local ports. See ``silence_table``."""
+        """Add rules that accept TCP traffic on the local ``open_ports``, from ``callers`` only if any are given."""
         if not open_ports:
             return
         comes = chain == _RECEIVED
@@ -409,7 +416,7 @@ class _Table:
     def match(self, rule: Rule, way: Iterator[Pair] | Sequence[Pair]) -> Iterator[list[nft.Expression]]:
         """Yield matches that together select a rule's packets on the given pairs.
 
-        No packet matches more than one.
+        The matches are disjoint, so no packet is processed twice.
         """
         some = list(way)
         if not some:
