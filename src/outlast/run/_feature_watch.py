@@ -1,4 +1,7 @@
-"""Observes a cluster's features before the workload starts, and waits for them during and after the faults."""
+"""Checks that a cluster's features work before the workload starts, and work again during and after faults.
+
+A feature is something that the cluster provides besides writes.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ FIRST_PROBE_TIMEOUT_S: Final = 5.0
 PAUSE_S_MIN: Final = 0.25
 PAUSE_S_MAX: Final = 2.0
 PAUSE_SHARE: Final = 0.2
-"""The pause between probes as a fraction of the time waited so far, because each probe logs in to a server."""
+"""The pause between probes grows by this fraction of the time waited so far.
+
+The probes back off because each one logs in to a server.
+"""
 
 
 class FeatureWatch:
@@ -34,7 +40,8 @@ class FeatureWatch:
 
     Args:
         route: The kind of route that the clients use.
-        watch: Extends the wait on an overloaded machine by the delay that overload can explain.
+        watch: The overload monitor. On an overloaded machine, waits are extended by the delay that the
+            overload can explain.
     """
 
     def __init__(self, route: str, watch: OwnWatch) -> None:
@@ -59,19 +66,22 @@ class FeatureWatch:
                 self._before = FeatureRecord(trouble=error.message)
             return self._before.trouble
 
-        with contextlib.suppress(ClusterError):  # the record has the reason
+        with contextlib.suppress(ClusterError):  # on a timeout, `_before.trouble` holds the reason
             await wait_for(unobserved, FIRST_PROBE_TIMEOUT_S, "the cluster to show its features")
 
     async def observe_during(
         self, cluster: Cluster, fault: FaultRecord, faults: Sequence[FaultRecord]
     ) -> None:
-        """Wait for what the remaining members can provide, while a fault is in place and writes have resumed."""
+        """Wait for the features that the unaffected members can provide, and record any that stay broken.
+
+        Call this while a fault is active, after writes have resumed.
+        """
         if not isinstance(cluster, ShowsFeatures) or not takes_only_its_targets(fault.fault, fault.params):
             return
         wanted = [state for state in self._working() if state.name not in self._lapses]
         broken: list[FeatureState] = []
         async for _since_ns in self._attempts(cluster, cluster._features_wait_s, faults):
-            # The target of an earlier fault may not be back yet.
+            # Include the targets of earlier faults, which may not have recovered yet.
             affected = {name for other in faults for name in other.targets}
             try:
                 states = await cluster._features_despite(wanted, affected)
@@ -84,7 +94,10 @@ class FeatureWatch:
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")
 
     async def observe_between(self, cluster: Cluster, faults: Sequence[FaultRecord]) -> None:
-        """Wait for the features once on each primary, before the next step can replace it."""
+        """Between two steps, wait for the features to work on the current primary.
+
+        This is done once for each primary, because the next step may replace it.
+        """
         if not self._before or not self._before.before or any(fault.healed_ns is None for fault in faults):
             return
         view = await cluster.view()
@@ -100,7 +113,7 @@ class FeatureWatch:
         """Wait until the features of a recovered cluster work as before.
 
         Returns:
-            The run's record, or None if the features were not observed before.
+            The run's ``FeatureRecord``, or None if the features were not observed before the workload.
         """
         record = await self._restored(cluster, self._working(), faults)
         if record is None:
@@ -117,7 +130,7 @@ class FeatureWatch:
     async def _restored(
         self, cluster: Cluster, wanted: Sequence[FeatureState], faults: Sequence[FaultRecord]
     ) -> FeatureRecord | None:
-        """Wait until some features work as before, and return a record with their last states."""
+        """Wait until the ``wanted`` features work again or the wait times out. Return a record of their last states."""
         if self._before is None or not isinstance(cluster, ShowsFeatures):
             return None
         gone = {name for fault in faults if fault.permanent for name in fault.targets}
@@ -144,11 +157,16 @@ class FeatureWatch:
     async def _compare_with_first_primary(
         self, cluster: ShowsFeatures, before: Sequence[FeatureState]
     ) -> None:
-        """Count what failed on the first primary if it works on another, because the lab is then not to blame."""
+        """Record a lapse for each feature that was broken on the initial primary but works on the current primary.
+
+        A lapse is a temporary failure of a feature. Such a feature does work in this lab, so the lab did not
+        cause the initial failure.
+        """
         for first in before:
             if first.level or not first.node or first.name in self._lapses:
                 continue
-            with contextlib.suppress(ClusterError):  # it is still reported as already broken
+            # on an error, the feature is reported as broken from the start
+            with contextlib.suppress(ClusterError):
                 if isinstance(cluster, HasPrimary) and await cluster.primary() == first.node:
                     continue
                 if any(state.name == first.name and state.level for state in await cluster._features()):
@@ -157,7 +175,11 @@ class FeatureWatch:
     async def _attempts(
         self, cluster: Cluster, wait_s_min: float, faults: Sequence[FaultRecord]
     ) -> AsyncIterator[int]:
-        """Yield the time of the first attempt once for each attempt, for as long as a failover may take."""
+        """Yield once for each probe attempt, with growing pauses, for as long as a failover may take.
+
+        Every attempt yields the same value: the time of the first attempt. The wait lasts at least
+        ``wait_s_min``.
+        """
         wait_s = max(wait_s_min, outage_model(cluster, self._route).outage_s)
         since_ns = now_ns()
         yield since_ns

@@ -1,7 +1,8 @@
-"""Hands the lab of a failure that has passed on to the next drill of an assessment, which saves starting another.
+"""Reuses the lab of a passed drill for an assessment's next drill, to avoid starting a new lab.
 
-A lab is handed on only if it is proved to be as it was when it started, or if the system confirms that a failover
-makes no difference. Nothing is repaired to get there, and only the workload's tables are dropped.
+A lab is reused only if it is verified to be in its initial state. After a failover, the system must also
+confirm that the failover makes no difference. Nothing is repaired to make a lab reusable: only the workload's
+tables are dropped.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _MOVES: Final = ("switchover", "failover")
 
 
 def may_hand_on_lab(drill: DrillSpec) -> bool:
-    """Return whether a drill can leave nothing behind but another primary."""
+    """Return whether a drill's lab may be reused, because its faults can at most move the primary."""
     if any(entry.heal == "never" for entry in drill.timeline):
         return False
     return all(kind.mechanism in TRACELESS or kind.name in _MOVES for kind in faults_of(drill))
@@ -41,7 +42,11 @@ def needs_first_primary(drill: DrillSpec, spec: ClusterSpec) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class _Roles:
-    """nodes: how many have each role, state and synchronous state."""
+    """A summary of the nodes' roles, used to compare a lab with its initial state.
+
+    Attributes:
+        nodes: The number of nodes with each combination of role, state and synchronous state.
+    """
 
     primary: str | None
     timelines: frozenset[int | None]
@@ -50,17 +55,18 @@ class _Roles:
 
 @dataclass(frozen=True, slots=True)
 class _FirstState:
-    """A cluster before its first drill."""
+    """The state of a cluster before its first drill."""
 
     roles: _Roles
     contents: ClusterState
 
 
 class HandedLab(KeptLab):
-    """Keeps a drill's lab for the next one. Call ``prove_unchanged`` between them.
+    """Keeps a drill's lab for the next drill. Call ``prove_unchanged`` between the two drills.
 
     Attributes:
-        has_other_primary: Whether the last proof found a primary other than the first one.
+        has_other_primary: Whether the last call of ``prove_unchanged`` found a primary other than the initial
+            primary.
     """
 
     _is_private = True
@@ -73,7 +79,7 @@ class HandedLab(KeptLab):
 
     @contextlib.asynccontextmanager
     async def for_drill(self, drill: DrillSpec, spec: ClusterSpec, say: Progress) -> AsyncIterator[Cluster]:
-        """Yield the kept lab's cluster, or a new one. Remove the lab afterwards unless it may be handed on."""
+        """Yield the kept lab's cluster, or start a new lab. Afterwards, remove the lab if it cannot be reused."""
         if self._kept is not None and self._kept.wanted == spec:
             self.is_reused = True
             cluster = lookup.attach(self._kept.lab.name)
@@ -91,7 +97,7 @@ class HandedLab(KeptLab):
             await self.drop()
 
     async def prove_unchanged(self) -> None:
-        """Drop the workload's tables. Raises ClusterError unless the lab is then healthy and as good as new."""
+        """Drop the workload's tables, and raise ClusterError unless the lab is healthy and otherwise unchanged."""
         if self._kept is None or self._first is None:
             raise ClusterError("the drill may have changed the lab for good")
         try:
@@ -100,7 +106,8 @@ class HandedLab(KeptLab):
                 raise ClusterError("a fault is still active")
             if not self._kept.hosts.issuperset(cluster.lab.hosts):
                 raise ClusterError("a host was added")
-            async with keeping_probes():  # the drill has just proved that the servers accept new connections
+            # Reuse the probe connections: the drill has just shown that the servers accept new connections.
+            async with keeping_probes():
                 roles, first = await _roles(cluster), self._first.roles
                 if roles.nodes != first.nodes:
                     raise ClusterError("the number of standbys, or of synchronous ones, has changed")
@@ -114,7 +121,7 @@ class HandedLab(KeptLab):
 
 
 async def _first_state(cluster: Cluster) -> _FirstState | None:
-    """Return None if the system cannot prove later that nothing has changed."""
+    """Capture a cluster's initial state for later comparison. Return None if the state cannot be captured."""
     try:
         async with keeping_probes():
             contents = await system(cluster.spec.system)._state_to_share(cluster)
@@ -124,7 +131,11 @@ async def _first_state(cluster: Cluster) -> _FirstState | None:
 
 
 async def _roles(cluster: Cluster) -> _Roles:
-    """Which member leads the DCS, and which standby is synchronous, are matters of chance in a new lab too."""
+    """Summarize the roles of a cluster's nodes.
+
+    The summary omits which member leads the DCS and which standby is synchronous, because both are arbitrary
+    in a new lab too.
+    """
     view = await cluster.view()
     nodes = [node for node in view.nodes if node.role is not Role.DCS]
     states = Counter((node.role, node.state, node.sync) for node in nodes)

@@ -13,11 +13,14 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 TIMEOUTS_EXCEED_LIMIT: Final = "timeouts-exceed-limit"
-"""The ID of this cause. It follows from the settings alone, so log rules never replace it."""
+"""The ID of this cause. The cause is derived from the settings alone, so log rules never replace it."""
 
 
 def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Cause:
-    """Return the cause, with the settings that meet the limit if the system knows any."""
+    """Return the cause "the configured timeouts are too long for this downtime limit".
+
+    The cause includes settings that would meet the limit, if the system can suggest any.
+    """
     sentence = (
         f"{_deciding_setting(spec)} cannot meet the limit of {limit_s:g} s reliably, because a failover can then "
         f"take up to {model.outage_s:g} s ({model.reason})."

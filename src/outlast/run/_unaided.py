@@ -1,6 +1,7 @@
-"""The rule for recovery: a lost host or service stays away until the clients work again, or the limit has passed.
+"""Delays the healing of a fault until the clients recover without help, or the downtime limit has passed.
 
-An outage that only Outlast's repair would end therefore exceeds its limit, in drills and assessments alike.
+The failed host or service stays down in the meantime. An outage that only Outlast's healing would end
+therefore exceeds its limit, in both drills and assessments.
 """
 
 from __future__ import annotations
@@ -25,16 +26,19 @@ PAST_LIMIT_S: Final = 2.0
 """How long to wait for an outage to end after it has exceeded its limit."""
 POLL_S: Final = 0.05
 _FAILING_CONNECTIONS: Final = "new connections"
-"""The entry that ``Load.last_acks`` has only while new connections are failing."""
+"""The key that ``Load.last_acks`` includes only while new connections are failing."""
 
 
 class ClientRecovery:
     """Waits until the clients commit again through their own route.
 
     Args:
-        usual_s: The downtime that the system's timing model allows. It serves an outage checker without a limit.
-        watch: Extends a wait on an overloaded machine by the delay that overload can explain.
-        is_requested: Whether the drill asks for these waits. ``usual_s`` then limits them if downtime is not checked.
+        usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has
+            no limit.
+        watch: The overload monitor. On an overloaded machine, a wait is extended by the delay that the
+            overload can explain.
+        is_requested: Whether the drill explicitly asks to wait for the clients. If so, and no checker
+            measures downtime, ``usual_s`` is the limit.
     """
 
     def __init__(
@@ -53,11 +57,11 @@ class ClientRecovery:
         if is_requested and not outages:
             self._limits_s = [usual_s]
         self.restarts_limit = any(outage.per_fault for outage in outages)
-        """Whether each fault starts the limit again."""
+        """Whether the downtime limit is counted from each fault separately."""
 
     @property
     def waits(self) -> bool:
-        """Whether there is a limit, without which nothing shows that the clients have recovered."""
+        """Whether ``wait`` waits at all. Without a downtime limit it returns at once, and confirms no recovery."""
         return bool(self._limits_s)
 
     async def before_healing(self, fault: FaultRecord, faults: Sequence[FaultRecord]) -> bool:
@@ -71,7 +75,8 @@ class ClientRecovery:
         Without a limit, this returns True at once.
 
         Args:
-            earliest_ns: The limit counts from the last commit, but not from before this time.
+            earliest_ns: The earliest time from which the limit is counted. Normally it is counted from the
+                last commit.
         """
         if not self._limits_s:
             return True

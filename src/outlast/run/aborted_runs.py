@@ -43,11 +43,11 @@ class Unjudged:
 
     Attributes:
         began_ns: The monotonic time at which the run began.
-        cluster: None if no cluster was started.
+        cluster: The cluster, or None if no cluster was started.
         drill: The drill's document, or {} for a check that is written in code.
         start_ns: When the workload started, or 0 if it never did.
         end_ns: When the workload ended, or 0.
-        lateness: Outlast's own delays during the run.
+        lateness: Measurements of how much this machine's load delayed Outlast.
     """
 
     name: str
@@ -67,7 +67,7 @@ class Unjudged:
 
     @property
     def versions(self) -> dict[str, str]:
-        """The PostgreSQL version in the form that a run stores. It is empty if no cluster was started."""
+        """The PostgreSQL version, as an entry for the run's ``versions``. Empty if no cluster was started."""
         version = None if self.cluster is None else postgres_version(self.cluster.spec)
         return {RAN: version} if version else {}
 
@@ -162,7 +162,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         operator_actions=() if what.cluster is None else operator_actions(what.cluster, since_ns),
     )
     diagnostician = diagnostician_for(document)
-    # A check in code may already know its cause.
+    # Keep the cause of a finding that has one. A check written in code may set the cause itself.
     explained = (
         finding if finding.cause else diagnostician.explained(finding, history) for finding in findings
     )

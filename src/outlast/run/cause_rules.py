@@ -46,7 +46,7 @@ def _files_of(system: str) -> tuple[CauseFile, ...]:
 
 @cache
 def rules_of(system: str) -> tuple[CauseRule, ...]:
-    """Return a system's log rules in the order in which they are tried, or () if it is not installed."""
+    """Return a system's log rules in the order in which they are tried, or () for an unknown system."""
     files = _files_of(system)
     remedies = ChainMap(*(dict(file.remedies) for file in files))
     changes = ChainMap(*(dict(file.changes) for file in files))
@@ -82,7 +82,7 @@ def _layout(document: RunDocument) -> dict[str, str]:
 
 
 def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
-    """Return a run's settings, with the defaults of its programs, and whether all of them are known."""
+    """Return a run's flattened settings, including its programs' defaults, and whether the settings are complete."""
     settings = dict(_flattened(document.cluster))
     counts = Counter(
         f"count.{member.get('kind', key)}"
@@ -91,8 +91,9 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
     )
     settings |= _flattened(dict(counts))
     if document.system not in SYSTEMS or traits_of(document.system).runs_user_files:
-        # For such a cluster, only these settings are known. The value "off" is dropped, because it is also
-        # what an unknown synchronous mode is stored as.
+        # If the system is not installed or runs the user's own files, only the synchronous mode and the
+        # member counts are known. The value "off" is dropped, because an unknown synchronous mode is also
+        # stored as "off".
         known = ("sync", "count.nodes", *(["count.dcs"] if document.system in SYSTEMS else []))
         return {name: settings[name] for name in known if settings.get(name, "off") != "off"}, False
     try:
@@ -181,8 +182,8 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
 def _data(path: Path) -> object:
     """Parse a rule file.
 
-    Every run reads the built-in rules, so they are parsed with libyaml. It is eight times as fast, but
-    implements YAML 1.1, so it is not used for other files.
+    Every run reads the built-in rules, so they are parsed with libyaml. libyaml is eight times as fast as the
+    usual parser. It implements only YAML 1.1, so it is not used for other rule files.
     """
     import yaml  # type: ignore[import-untyped]  # comes with Patroni
 

@@ -20,5 +20,5 @@ def check(path_or_text: str | os.PathLike[str], *args: Any, **kwargs: Any) -> of
 
 def _names_a_run(text: str) -> bool:
     if not (text == LAST or text[:8].isdecimal()) or "\n" in text or os.path.lexists(text):
-        return False  # without touching the state directory, which a plain check does not need
+        return False  # decided without the state directory, which checking a plain file does not need
     return text == LAST or directory_with(RUN_FILE, text) is not None

@@ -126,7 +126,8 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
     Limits that the drill does not set have their default values. The default downtime limit comes from the
     system's timing model.
     """
-    from outlast.checkers.combined import Combined  # imported late, because validation does not need it
+    # imported lazily, because validating a drill does not need it
+    from outlast.checkers.combined import Combined
     from outlast.checkers.fault_effects import FaultEffects
 
     parts: dict[tuple[str, str, str], dict[str, Checker]] = {}
@@ -177,17 +178,21 @@ def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
 
 
 def _applies(check: CheckDefinition, workloads: Sequence[Workload]) -> bool:
-    """Return whether a drill-wide check applies. It does not if every workload excludes its limit."""
+    """Return whether a drill-wide check applies.
+
+    The check is skipped if every workload lists the check's limit in ``unjudged_limits``.
+    """
     return not workloads or any(
         check.key not in getattr(workload, "unjudged_limits", ()) for workload in workloads
     )
 
 
 def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefinition]:
-    """Yield the checks that a workload lists, then those that the drill's explicit limits add."""
+    """Yield the checks that a workload lists, then the checks that the drill's explicit limits add."""
     drill = terms.drill
     if not workload.has_unique_writes and not _shares_history(workload.name):
-        yield DECLARED["acknowledged"]  # its checkers would pass a history in which nothing happened
+        # Without this check, the workload's checkers would pass a history in which nothing happened.
+        yield DECLARED["acknowledged"]
     listed = [DECLARED[name] for name in workload.checkers]
     given = drill.workload[workload.name].params
     listed = [check for check in listed if not check._only_with or any(map(given.get, check._only_with))]
@@ -205,7 +210,7 @@ def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefini
 
 
 def _superseded(terms: Terms) -> dict[str, str]:
-    """Map each limit that cannot be checked because the drill deletes rows to the check that replaces it."""
+    """For a drill that deletes rows, map each limit that cannot be checked to the check that replaces it."""
     if not terms.deletes_rows:
         return {}
     return {
@@ -216,12 +221,12 @@ def _superseded(terms: Terms) -> dict[str, str]:
 
 
 def _shares_history(workload: str) -> bool:
-    """Return whether a workload can share a history with others, because its checkers read only its operations."""
+    """Return whether a workload can be combined with others, because its checkers read only its own operations."""
     return all(DECLARED[name].own_ops for name in WORKLOADS[workload].checkers)
 
 
 def __getattr__(name: str) -> Any:
-    """Provide the released name ``CHECKS``, which lists the name and the limit of each check."""
+    """Provide ``CHECKS`` for backward compatibility. It lists the name and the limit of each check."""
     if name != "CHECKS":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return tuple(SimpleNamespace(name=check.name, limit=check.key) for check in DECLARED.values())

@@ -1,4 +1,7 @@
-"""The subject of a run on a cluster: observes it, publishes live status, waits for recovery and checks it."""
+"""The run loop's ``Subject`` for a cluster.
+
+It observes the cluster, publishes the live status, waits for recovery and checks the result.
+"""
 
 from __future__ import annotations
 
@@ -39,11 +42,11 @@ SEEN_TIMEOUT_S: Final = 3.0
 
 
 class ClusterSubject(Subject):
-    """One run on a running cluster. The run's driver may use the public attributes.
+    """The cluster under test during one run. The run's driver may use the public attributes.
 
     Attributes:
         watch: Measures how overloaded this machine is.
-        feature_watch: Observes what the cluster provides besides writes.
+        feature_watch: Checks that the cluster's features other than writes keep working.
         fault_late_s: The longest delay with which a fault was injected. The driver sets it.
     """
 
@@ -88,7 +91,10 @@ class ClusterSubject(Subject):
         return result
 
     def is_stored_if_interrupted(self) -> bool:
-        """Return True if the cluster's logs are collected from elsewhere, where they may not be kept."""
+        """Return whether to store an interrupted run.
+
+        The run is stored if the cluster's logs are collected from other machines, which may not keep them.
+        """
         return isinstance(self.cluster, CollectsLogs)
 
     def held(self) -> contextlib.AbstractAsyncContextManager[None]:
@@ -110,7 +116,8 @@ class ClusterSubject(Subject):
                     )
                 await wait_until_ready(self.cluster, unscaled(settle_s))
                 if isinstance(self.cluster, ConfinesLoad):
-                    # This learns the clients' own synchronous_commit, which the observations below depend on.
+                    # Prepare the load first. That reads the clients' synchronous_commit setting, which the
+                    # observations below depend on.
                     await self.cluster.prepare_load(self.prepared.drill.workloads())
                 if self.prepared.drill.checks.get(STILL_WORKS, True):
                     await self.feature_watch.observe_before(self.cluster)
@@ -130,7 +137,7 @@ class ClusterSubject(Subject):
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
-        """Wait until every node has rejoined, until the observer has recorded that, and until the features work."""
+        """Wait until every node has rejoined, the observer has recorded the rejoin, and the features work again."""
         self.request.say("waiting for all nodes to rejoin")
         self.cluster = lookup.reload(self.cluster)  # a node may have been added or removed during the run
         self.observer.look_closely()
@@ -144,7 +151,7 @@ class ClusterSubject(Subject):
         return rejoin_s, trouble
 
     async def _with_left_down(self, faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
-        """Set ``left_down`` on each fault to those of its targets that are waiting for an operator.
+        """Return the faults, each with ``left_down`` set to its targets that only an operator would restart.
 
         Nothing is marked if the drill has operator actions of its own or limits the time to rejoin.
         """
@@ -205,7 +212,7 @@ class ClusterSubject(Subject):
 
 
 async def _seen_following(observer: Observer, faults: Sequence[FaultRecord]) -> None:
-    """Wait briefly until the observations, too, show that every node is back in service."""
+    """Wait briefly until the observer has also recorded that every node is back in service."""
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     if not healed:
         return

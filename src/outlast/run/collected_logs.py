@@ -71,6 +71,6 @@ def _store_events(events: Sequence[RunLogEntry], place: Path) -> None:
         text = "".join(
             f"{event.at_s:.1f} s {event.node} {event.source}: {event.counted_text}\n" for event in events
         )
-        with contextlib.suppress(OSError):  # the run's document has them too
+        with contextlib.suppress(OSError):  # the events are also in the run's document
             place.mkdir(exist_ok=True, mode=0o700)
             (place / EVENTS_FILE).write_text(text, encoding="utf-8")

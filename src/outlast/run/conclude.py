@@ -118,11 +118,11 @@ class RunRecord:
         start_ns: The monotonic time at which the workload started.
         end_ns: The monotonic time at which the workload ended.
         complete: Whether the workload ran to its end, without an error or an interruption.
-        rejoin_s: The seconds from the last healing until the cluster was healthy, as ``recover`` returns
-            them.
+        rejoin_s: The seconds from the last healing until the cluster was healthy, or None if no fault was
+            healed or the cluster did not recover.
         trouble: Why the cluster did not recover, or "".
         routed: The configuration of each workload's first worker.
-        lateness: Outlast's own delays.
+        lateness: Measurements of how much this machine's load delayed Outlast.
         waits: What PostgreSQL's processes were observed to wait for.
         probes: The process numbers of the pinned clients.
     """
@@ -144,7 +144,7 @@ class RunRecord:
 
 
 More = Callable[[History], tuple[list[Finding], dict[str, JSON]]]
-"""A function that derives extra findings and notes from a run's history, in addition to the drill's own."""
+"""The type of a function that derives findings and notes from a history, beyond those of the drill's checks."""
 
 
 async def conclude(
@@ -281,7 +281,7 @@ async def judge_and_store(
 
 
 def _applicable(checkers: Sequence[Checker], history: History, stated: Mapping[str, object]) -> list[Checker]:
-    """Leave out the check of the features if the run did not record them, unless the drill asks for it."""
+    """Return the checkers to run. The feature check runs only if features were recorded or the drill sets it."""
     if history.features is not None or STILL_WORKS in stated:
         return list(checkers)
     return [checker for checker in checkers if checker.name != STILL_WORKS]
@@ -290,9 +290,10 @@ def _applicable(checkers: Sequence[Checker], history: History, stated: Mapping[s
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
     """Add a cause to each finding, and adjust the verdicts for the conditions of the run.
 
-    The conditions are fast-forward, faults that could not be healed, overload of this machine, and what the
-    lab lacks or replaces. Overload never invalidates a finding whose cause it cannot produce. If the machine did
-    not keep up with the plan, a finding that reports this is appended.
+    The conditions are fast-forward, faults that could not be healed, overload of this machine, and parts of
+    the user's setup that the lab lacks or replaces. A finding whose cause is marked ``permanent`` is not
+    invalidated by overload, because it would occur on an idle machine too. If the machine did not keep up
+    with the plan, a finding that reports this is appended.
     """
     requested = document.drill.get(FAST_FORWARD) is True
     findings = with_fast_forward([*map(_directed, findings)], history, requested=requested)
@@ -345,7 +346,7 @@ def judge_again(
         warn(f"the check for {name} is not installed; showing its stored result")
     drill = replace(drill, checks={name: limit for name, limit in drill.checks.items() if name in LIMITS})
     model_s = float(str(document.notes.get("model_s")))
-    relink_s = float(str(document.notes.get("relink_s", 0.0)))  # older releases did not store it
+    relink_s = float(str(document.notes.get("relink_s", 0.0)))  # missing in runs stored by older releases
     ranks: Mapping[str, int] = {}
     if drill.checks.get("by_priority", False):
         ranks = priorities(stored_nodes(document.cluster, f"the cluster of {document.name}"))
@@ -353,7 +354,8 @@ def judge_again(
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s, fails_over=fails_over)
     checkers = make_checkers(terms)
     if not history.programs and any(isinstance(WORKLOADS[name], RunsProgram) for name in drill.workload):
-        # Earlier releases did not record what the default checks of a program need.
+        # Runs stored by older releases lack the data for the default checks of a user's program. Run only the
+        # checks that were stored or that the drill sets explicitly.
         stored = {finding["name"] for finding in document.findings}
         checkers = tuple(
             checker
@@ -408,13 +410,14 @@ async def recover(
 ) -> tuple[float | None, str]:
     """Start whatever is stopped, and wait until the cluster is healthy.
 
-    First, every host that is powered on starts those of its programs that are not running, as a machine does
+    First, every host that is powered on starts any of its programs that are not running, as a machine does
     when it boots. This is the operator action ``start``. It is needed because a watchdog may have reset a
     host, and because nothing else restarts a program that a fault killed, directly or indirectly. Members
     with a permanent fault are neither started nor waited for.
 
     Returns:
-        The seconds from the last healing until the cluster was healthy, and what is still wrong, or "". The
+        The seconds from the last healing until the cluster was healthy, and a description of any remaining
+            problem ("" if none). The
         time is None if no fault was healed or the cluster did not recover.
     """
     healed_ns, excused_members = last_healing_ns(faults), excused_nodes(faults)
@@ -432,7 +435,7 @@ async def recover(
 async def _read(
     cluster: Cluster, drill: DrillSpec, record: RunRecord, folder: Path
 ) -> tuple[FinalRead | None, str]:
-    """Return the final read, or None if it failed, and what is wrong with the cluster, or ""."""
+    """Do the final read. Return its result (None if it failed) and the cluster's remaining problem ("" if none)."""
     try:
         final = await final_reader(
             cluster,

@@ -1,4 +1,4 @@
-"""Every setting in which a run's lab and clients differ from the defaults of the real programs."""
+"""Lists the settings in which a run's lab and clients differ from the programs' upstream defaults."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.workloads import WORKLOADS
 
 
 def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDifference]:
-    """Return a run's differences, program by program. For an attached cluster, only the clients' are known."""
+    """Return a run's non-default settings by program. For an attached cluster, only client settings are known."""
     rendered = rendered_cluster(cluster.spec, cluster.lab.hosts)
     for workload in prepared.drill.workloads():
         rendered += WORKLOADS[workload.name].client_settings(cluster, workload, prepared.route)
@@ -25,7 +25,7 @@ def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDiffer
 
 
 def all_differences(rendered: Iterable[RenderedSettings]) -> list[SettingDifference]:
-    """Return the differences of several programs, without the duplicates that two services of one kind produce."""
+    """Return the non-default settings of several programs, deduplicated across services of the same kind."""
     return list(dict.fromkeys(found for settings in rendered for found in settings.differences()))
 
 

@@ -51,8 +51,8 @@ async def run_drill(
 
     Args:
         injector: Looks up a fault by name. Tests use it to supply a deliberately broken fault.
-        nemesis: Lets the caller inject faults in place of the timeline, and end the workload within the
-            drill's duration. The caller then also provides the operator for a system without a manager.
+        nemesis: Lets the caller inject faults in place of the timeline, and end the workload early. If the
+            system has no cluster manager, the caller must then also run the simulated operator.
 
     Raises:
         ClusterError: The cluster is not healthy at the start, or the workload gets no acknowledgement. See
@@ -94,8 +94,9 @@ async def outlast_outage(
     Args:
         usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has
             no limit.
-        watch: Extends the wait on an overloaded machine by the delay that overload can explain. Without the
-            extension, the outage would be recorded as never ending, which is a failure.
+        watch: The overload monitor. On an overloaded machine, the wait is extended by the delay that the
+            overload can explain. Without the extension, the outage would be recorded as never ending, which
+            is a failure.
     """
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     healed += [now_ns() for fault in faults if fault.permanent]

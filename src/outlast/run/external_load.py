@@ -51,7 +51,7 @@ class ExternalEndpoint:
     """The endpoint that receives the workload.
 
     Attributes:
-        addresses: ``host:port,host:port``.
+        addresses: A comma-separated list of ``host:port`` addresses.
         protocol: One of ``PROTOCOLS``.
         target: A topic or a key prefix. If it is "", a new name is generated.
         client_config: The path of a file with the client's TLS and SASL settings.
@@ -113,7 +113,7 @@ class _EndpointSubject(Subject):
         self._say = say
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
-        end_ns = now_ns()  # later than record.end_ns, to include operations that were then in flight
+        end_ns = now_ns()  # later than record.end_ns, to include the operations still in flight at that time
         self._say("reading the data back")
         final = await ExternalFinalRead(self._config).read()
         self._say("checking the history")
@@ -133,7 +133,7 @@ class _EndpointSubject(Subject):
 
 
 class _SteadyLoad(RunDriver):
-    """Runs one worker on this machine, for duration_s from its first acknowledgement."""
+    """A driver that runs one worker on this machine, for ``duration_s`` after the first acknowledgement."""
 
     def __init__(self, config: WorkerConfig, folder: Path, duration_s: float, say: Progress) -> None:
         self._config = config
@@ -231,14 +231,14 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
         able = dict.fromkeys(kind for (_, kind), other in spoken().items() if other.check_config)
         raise ConfigError(f"is supported only with the {' or '.join(able)} protocol", key="--client-config")
     factory.check_config(endpoint.client_config)  # report errors in the file here, not in a worker
-    # TLS and SASL add five round trips to each connection.
+    # Use a longer connect timeout, because TLS and SASL add five round trips to each connection.
     return replace(config, client_config=endpoint.client_config, connect_timeout_s=scaled(CONNECT_TIMEOUT_S))
 
 
 async def _reach(config: WorkerConfig) -> None:
     try:
-        # The last client never joins a consumer group. A group would wait for this short-lived client until
-        # its session expired.
+        # Connect as the last client, which never joins a consumer group. If this short-lived client joined a
+        # group, the group would wait for it until its session expired.
         client = client_for(config, config.clients - 1)
     except ConfigError as error:
         raise ConfigError(

@@ -14,10 +14,13 @@ from outlast.systems.base import HasPrimary
 POLL_S: Final = 0.5
 """The polling interval. It affects only when the fault is healed, because the clients measure the downtime."""
 ASK_EVERY_S: Final = 5.0
-"""How often the cluster is queried even if no new primary was observed. The observer does not see added nodes."""
+"""How often to query the cluster even if no new primary was observed, in seconds.
+
+This is needed because the observer does not see nodes that were added during the run.
+"""
 
 Observed = Callable[[], Sequence[NodeObservation]]
-"""Returns the latest observation of each node."""
+"""The type of a function that returns the latest observation of each node."""
 
 
 async def new_primary(

@@ -20,7 +20,7 @@ PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1
 """The interval between probes, as a fraction of the fault's age.
 
-Probes can become less frequent, because a supervisor restarts a process either early or not at all.
+The interval can grow with time, because a supervisor restarts a process either soon or never.
 """
 PROBE_TIMEOUT_S: Final = 5.0
 _LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
@@ -29,8 +29,8 @@ _LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanis
 async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGenerator[tuple[str, End], None]:
     """Yield each target and how the fault ended on it, as soon as a probe detects the end.
 
-    A leak is reported only after two consecutive probes have found the fault ended, and is dated at the
-    first.
+    A leak (a fault that ended although it should have lasted) is reported only after two consecutive probes
+    have found it. The leak gets the time of the first of those probes.
     """
     began_ns = now_ns()
     left = list(injection.targets)
@@ -68,10 +68,10 @@ async def explained(
 ) -> End:
     """Return ``end`` with its time filled in and its cause corrected.
 
-    A fault that another step or a watchdog reset ended is not reported as a leak.
+    If another step or a watchdog reset ended the fault, the end is not reported as ``LEAKED``.
     """
     from outlast.checkers.availability.rejoin import (
-        WIRES,  # imported late, because its module loads numpy, which `inject` does not need
+        WIRES,  # imported lazily: the module loads numpy, which `inject` does not need
     )
 
     if end.ending is Ending.COMPLETED and record.ending != Ending.HUNG:
@@ -91,7 +91,10 @@ async def explained(
 
 
 def interruption(record: FaultRecord, targets: Sequence[str], records: Sequence[FaultRecord]) -> str:
-    """Describe the latest injection or healing of another fault on these targets since this one began, or return ""."""
+    """Describe the latest injection or healing of another fault on ``targets`` since ``record`` began.
+
+    Returns "" if there was none.
+    """
     steps = [
         (at_ns, what)
         for other in records

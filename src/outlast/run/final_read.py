@@ -98,7 +98,10 @@ def _restorer(drill: DrillSpec, cluster: Cluster) -> ReadsRestores:
 
 
 def _stand_in(cluster: Cluster) -> Workload:
-    """Return the first workload that can reach a cluster. It compares the nodes for a drill without a workload."""
+    """Return the first workload that can reach a cluster.
+
+    A drill without a workload uses this stand-in to compare the nodes' data.
+    """
     for workload in WORKLOADS.values():
         with suppress(UnavailableError):
             workload.check_access(cluster, own_route(cluster))

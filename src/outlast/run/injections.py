@@ -32,9 +32,12 @@ HEAL_TIMEOUT_S: Final = 60.0
 EFFECT_TIMEOUT_S: Final = 2.0
 """How long a fault may need to take effect. For example, a process is still listed briefly after SIGKILL."""
 PROOF_GRACE_S: Final = 4.0
-"""How long the end of a run waits for a fault's effect to be verified. One probe logs in to every server."""
+"""How long to wait at the end of a run for a fault's effect to be verified, in seconds.
+
+This allows for one probe, which logs in to every server.
+"""
 OPERATION_GRACE_S: Final = 30.0
-"""How long the end of a run waits for an operation that the manager is still working on."""
+"""How long to wait at the end of a run for the cluster manager to finish an operation, in seconds."""
 
 NOT_LOOKED_FOR: Final = "the run ended before the fault's effect was probed"
 INJECTING: Final = "the run ended before the fault was fully injected"
@@ -42,7 +45,7 @@ INJECTING: Final = "the run ended before the fault was fully injected"
 _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
 )
-"""Healing a fault with one of these mechanisms powers the target on and then starts its programs."""
+"""The mechanisms whose healing powers the target on and then starts its programs."""
 OPERATIONS: Final = frozenset({"switchover", "failover", "restart", "rolling_update"})
 
 
@@ -51,7 +54,8 @@ class OpenInjection:
     """An injection that has not been healed yet.
 
     Attributes:
-        place: The index of its record in ``Injections.records``. It stays valid after the healing.
+        place: The index of its record in ``Injections.records``. The index stays valid after the fault is
+            healed.
     """
 
     fault: Fault
@@ -98,10 +102,10 @@ class Injections:
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
-        """The longest delay of an injection past its planned time, excluding those that waited for a target."""
+        """The longest delay of an injection past its planned time. Injections that waited for a target do not count."""
 
     def begin(self, start_ns: int) -> None:
-        """Set the start time, and discard all records except those of injections that are still open."""
+        """Set the start time, and keep only the records of injections that have not been healed."""
         self.start_ns = start_ns
         kept = [self.records[opened.place] for opened in self._open]
         for place, opened in enumerate(self._open):
@@ -177,7 +181,7 @@ class Injections:
         return self.records[opened.place]
 
     def require_healed(self) -> None:
-        """Raise NotHealedError if an injection is still open."""
+        """Raise NotHealedError if an injection has not been healed."""
         if left := [self.record(opened) for opened in self._open]:
             raise journal.NotHealedError(
                 "; ".join(
@@ -202,14 +206,14 @@ class Injections:
                 self._say("; ".join(map(str, skips)))
 
         skips: list[DetectionSkip] = []
-        # This must not be cancelled. If a lease were revoked without a record, the artificially short
+        # Shield the task from cancellation. If a lease were revoked without a record, the artificially short
         # downtime would be checked as if it were real.
         opened.skipping = asyncio.create_task(skip())
         await asyncio.shield(opened.skipping)
         return skips
 
     async def finish_proofs(self) -> None:
-        """Wait for the manager operations and effect probes in progress. Cancelling them would spoil the run."""
+        """Wait for running manager operations and effect probes, because cancelling them would invalidate the run."""
         if self._operations:
             await asyncio.wait(self._operations, timeout=scaled(OPERATION_GRACE_S))
             self._is_out_of_patience = True
@@ -229,7 +233,7 @@ class Injections:
             self._stop_watching(opened)
             with contextlib.suppress(
                 OutlastError, OSError
-            ):  # the later healing of all targets retries this and reports errors
+            ):  # the full healing, which runs later, retries and reports errors
                 await journal.heal(opened.fault, self._cluster, replace(opened.injection, targets=others))
         return False
 
@@ -243,7 +247,7 @@ class Injections:
             await asyncio.sleep(journal.RETRY_S)
 
     async def heal_all(self) -> None:
-        """Heal every open injection, newest first. Those that need an unavailable server are retried at the end."""
+        """Heal every open injection, newest first. A healing that needs an unavailable server is retried last."""
         due = list(reversed(self._open))
         for opened in due:
             opened.is_due = True
@@ -285,9 +289,9 @@ class Injections:
         """Record an injection that raised an error.
 
         Args:
-            opened: None if the error came before the injection started.
+            opened: The injection, or None if the error came before the injection started.
         """
-        # A failed injection leaves nothing behind, unless it could not be healed.
+        # A failed injection is rolled back, so record it as healed, unless the rollback failed too.
         changes: dict[str, Any] = {
             "effective": False,
             "healed_ns": now_ns(),
@@ -388,7 +392,7 @@ class Injections:
             opened.watch = asyncio.create_task(self._watch(opened, injection))
 
     async def _watch(self, opened: OpenInjection, injection: Injection) -> None:
-        """Record when the fault has ended on all of its targets, or has leaked on one."""
+        """Probe a fault, and record when it has ended on all targets, or has ended early (``LEAKED``) on any target."""
         seen: list[End] = []
         async with contextlib.aclosing(ends(opened.fault, self._cluster, injection)) as ending:
             async for target, end in ending:
@@ -418,7 +422,7 @@ class Injections:
             opened.watch.cancel()
 
     def _kept_off(self, opened: OpenInjection) -> set[str]:
-        """Return the targets that this healing would power on although another fault must keep them off."""
+        """Return the targets that healing ``opened`` would power on, but that another active fault keeps off."""
         if opened.fault.mechanism not in _POWERS_ON or not opened.fault.heal_powers_on:
             return set()
         return {

@@ -26,10 +26,16 @@ from outlast.systems.registry import system
 from outlast.systems.system import ClusterState
 
 RUNS_MAX: Final = 50
-"""The maximum number of runs on one lab. Its logs, WAL and timeline history grow with every run."""
+"""The maximum number of runs on one lab.
+
+The number is limited because the lab's logs, WAL and timeline history grow with every run.
+"""
 _STEM_MAX: Final = 30
 _TOPOLOGY: Final = ("name", "nodes", "dcs", "services", "ports", "ports_if_free", "container_names")
-"""Fields of a cluster that may name a node without treating it differently from the others."""
+"""The fields of a cluster spec that ``is_symmetric`` does not search for node names.
+
+These fields can name a node without treating it differently from the other nodes.
+"""
 
 
 def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | None:
@@ -48,7 +54,10 @@ def faults_of(drill: DrillSpec) -> list[Fault]:
 
 
 def is_symmetric(spec: ClusterSpec, drill: DrillSpec | None = None) -> bool:
-    """Return whether any node could equally be the primary, because all are alike and nothing names one of them."""
+    """Return whether the nodes are interchangeable, so that it does not matter which node is the primary.
+
+    That is the case if the nodes are configured alike, and neither the settings nor the drill name a node.
+    """
     settings = [getattr(spec, field.name) for field in fields(spec) if field.name not in _TOPOLOGY]
     stated = repr([settings, drill and (drill.timeline, drill.workload)])
     priorities = {node.priority for node in spec.nodes if node.role != "read-only"}
@@ -82,7 +91,7 @@ class KeptLab:
         self.is_reused = False
 
     async def take(self, spec: ClusterSpec, name: str, say: Progress, *, same_primary: bool) -> Cluster:
-        """Return a healthy cluster for ``spec``. Reset the kept lab if possible, or else start a new one and keep it.
+        """Return a healthy cluster for ``spec``, by resetting the kept lab if possible, or else starting a new lab.
 
         Exceptions from ``bring_up`` propagate.
 
@@ -160,4 +169,4 @@ class KeptLab:
 
 
 KEPT_LAB: Final[ContextVar[KeptLab | None]] = ContextVar("kept_lab", default=None)
-"""Set by a campaign's worker, so that ``outlast drill`` takes its cluster from here instead of creating a lab."""
+"""The lab that ``outlast drill`` reuses instead of creating a new lab. A campaign's worker sets it."""

@@ -32,7 +32,10 @@ from outlast.units import NS_PER_S
 
 PUBLISH_S: Final = 0.5
 _UNWATCHED_PAUSE_NS: Final = 5 * NS_PER_S
-"""An assessment does not show the live outage, which is the dearest part of a sample."""
+"""The interval between live outage measurements during an assessment, in nanoseconds.
+
+The measurement is the most expensive part of a sample, and an assessment does not display it.
+"""
 
 
 @dataclass(slots=True)
@@ -102,7 +105,7 @@ class LiveFeed:
 
     def publish(self) -> None:
         """Write the current status to the status file, and add it to the stored samples."""
-        with self._lock:  # the last call may overlap one that is still running in its thread
+        with self._lock:  # the final call may overlap a periodic call that is still running in a thread
             live = self.look()
             _replace(self.folder / FILE, json.dumps(asdict(live)))
             self._samples = self._samples or SampleWriter(self.folder)
@@ -116,7 +119,8 @@ class LiveFeed:
             counts = live_counts(self.recordings) if self.start_ns else ()
         if counts:
             self._counts = counts
-        counts = counts or self._counts  # the recordings are deleted once the run is stored
+        # fall back to the last counts, because storing the run deletes the recordings
+        counts = counts or self._counts
         ok = sum(worker.ok + worker.local for worker in counts)
         before_ns, before = self._last
         rate = (ok - before) / max(seconds_between(before_ns, now), 1e-3) if before_ns else 0.0
@@ -149,7 +153,7 @@ class LiveFeed:
         )
 
     def _measure_outage(self, now: int) -> float:
-        """Update the longest outage, and return the current one."""
+        """Update the longest outage so far, and return the length of the current outage in seconds."""
         if self._outage is None:
             return 0.0
         until_ns = self.end_ns or now

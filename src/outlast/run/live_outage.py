@@ -26,7 +26,10 @@ from outlast.history.reading import read_recent, recordings
 from outlast.run.load import is_probe_name
 
 _PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
-"""The shortest gap that counts as long for a user's program, whose commits are seen only a few times a second."""
+"""The shortest gap between commits that counts as long for a user's program, in nanoseconds.
+
+It is higher than for other workloads, because a program's commits are seen only a few times a second.
+"""
 
 
 @dataclass(slots=True)
@@ -35,9 +38,9 @@ class _Meter:
 
     Attributes:
         waiting_ns: When the current gap began, or 0 if no client is waiting.
-        gaps: Finished gaps as (start, end), in time order. Each is longer than all later ones. A gap that is
-            followed by one at least as long is dropped, because it cannot be the longest, whenever counting
-            starts.
+        gaps: Finished gaps as (start, end), in time order. Each gap is longer than all later gaps. A gap is
+            dropped once a later gap is at least as long, because it can then never be the longest, whatever
+            time the measurement starts from.
     """
 
     outage: Outage
@@ -58,7 +61,8 @@ class _Meter:
             while self.last_ack_ns < newest_ns:
                 start_ns, end_ns = self._longest(history, newest_ns)
                 self._keep(start_ns, end_ns)
-                # A long gap may turn out to precede the first fault, and must not hide the ones after it.
+                # After a long gap, search the remaining acknowledgements too. The long gap may turn out to
+                # precede the first fault, and must not hide later gaps.
                 long_ns = _PROGRAM_PAUSE_NS if self.outage.always_asking else OPEN_NS_MIN
                 self.last_ack_ns = end_ns if end_ns - start_ns >= long_ns else newest_ns
         # Remember when the gap began, because during a long outage its first failed operations drop out of
@@ -110,7 +114,7 @@ class OutageMeter:
                 self._advance(number, part, None, clients, now_ns)
             elif isinstance(part, OnRequests) and isinstance(part.checker, Outage):
                 self._advance(number, part.checker, part.requests, clients, now_ns)
-            elif part is not None:  # a workload whose clients are checked one by one
+            elif part is not None:  # a checker that measures each of the workload's clients separately
                 each = Outage(REQUESTS, always_asking=True)
                 for path in clients:
                     self._advance(path, each, Requests(access=Access.WRITES), [path], now_ns)

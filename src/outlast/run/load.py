@@ -143,10 +143,10 @@ class Load:
             await self._companions.pop().stop()
 
     def last_acks(self) -> dict[str, int]:
-        """Return the monotonic time in ns of the last acknowledgement, or 0, for each worker that follows the primary.
+        """Return the time of the last acknowledgement of each worker that follows the primary.
 
-        While new connections are failing, the extra entry "new connections" holds the time at which the
-        failures began.
+        The times are monotonic nanoseconds, or 0 for a worker that has no acknowledgement yet. While new
+        connections are failing, the extra entry "new connections" holds the time at which the failures began.
         """
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
         counts = live_counts(self._ops_folder) if following else ()
@@ -157,7 +157,7 @@ class Load:
         return acks
 
     def _slack_ns(self, wanted_ns: int) -> int:
-        """Return for how long a user's program may pause by itself before it works again after this time."""
+        """Return the extra time to wait after ``wanted_ns``, in ns, because a user's program may pause on its own."""
         return max((program.slack_ns(wanted_ns) for program in self._programs.values()), default=0)
 
     async def _drain(self) -> None:
@@ -253,7 +253,8 @@ class Load:
         is_plain = workload.worker_module == Workload.worker_module and not any(
             config.argv for config in configs
         )
-        has_successors = len(configs) > 1 or SAVES_CPU.get()  # an assessment's next drill may get this lab
+        # in an assessment, the next drill may reuse this lab
+        has_successors = len(configs) > 1 or SAVES_CPU.get()
         if has_successors and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
             await host._preload([workload.worker_module, *workload._worker_imports])
             forks = True
@@ -286,7 +287,8 @@ class Load:
             path = host.folder / f"{config.name}.json"
             config.write(path)
             argv.append(str(path))
-        # None, or the user's program would inherit it
+        # Do not set WORKER_ENV for a worker that starts a user's program, because the program would inherit
+        # it.
         env: Mapping[str, str] | None = None if configs[0].argv else WORKER_ENV
         if name in self._programs:
             env = self._programs[name].env
@@ -321,9 +323,9 @@ class Load:
                 )
 
     async def _probes_connected(self) -> None:
-        """Wait briefly until the connection probe and a pinned client of each workload have an acknowledgement.
+        """Wait briefly until the connection probe, and one pinned client of each workload, have each committed.
 
-        The pinned client that gets one is connected to the primary. Its session must be open before the first
+        A pinned client that can commit is connected to the primary. Its session must be open before the first
         fault, because the fault may block new connections.
         """
         probes = {

@@ -23,7 +23,7 @@ from outlast.systems.base import Cluster
 from outlast.units import NS_PER_S
 
 SAID_MAX: Final = 400
-"""The maximum number of lines to keep, in addition to those that are kept for a log rule."""
+"""The maximum number of notable log lines to keep for a run. Lines that match a log rule do not count."""
 DECISIVE_MAX: Final = 200
 """The maximum number of lines to keep for one rule pattern in one log.
 
@@ -33,7 +33,10 @@ TEXT_CHARS_MAX: Final = 400
 READ_BYTES_MAX: Final = 64 << 20
 """The maximum number of bytes that are read from the end of each log."""
 PAUSE_NS: Final = 12 * NS_PER_S
-"""A line that repeats after a longer pause is a new event. Patroni repeats its lines every 10 s by default."""
+"""The longest pause across which repeats of a line are merged, in nanoseconds.
+
+After a longer pause, the line is a new event. Patroni repeats its lines every 10 s by default.
+"""
 
 _LINE: Final = re.compile(
     r"\[?(?:(?P<date>\d{4}-\d\d-\d\d)[ T])?(?P<time>\d\d:\d\d:\d\d(?:[.,]\d+)?)"
@@ -41,14 +44,17 @@ _LINE: Final = re.compile(
 )
 """The timestamp at the start of a line from Patroni, PostgreSQL, the proxies, repmgrd, pg_autoctl or raftlog.
 
-The last two print no date.
+The date is optional, because pg_autoctl and raftlog print none.
 """
 _COMPACT_TIME: Final = re.compile(r"^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z")
-"""The format of ``clock.timestamp``."""
+"""Matches a timestamp in the format of ``clock.timestamp``, such as 20250101T120000Z."""
 
 _POSTGRESQL: Final = "postgresql"
 _OF_POSTGRESQL: Final = re.compile(r"\[\d+\] .{0,80}?\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT):  ")
-"""Matches a PostgreSQL log line. A server that its manager started writes to the manager's log."""
+"""Matches a PostgreSQL log line.
+
+Such lines also appear in a cluster manager's log, if the manager started the server.
+"""
 
 _NOTABLE: Final = r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|\b(?:promot|demot|fenc|refus|failover)"
 """Matches a notable line in any program's log. Systems add phrases in ``SystemTraits.notable_log_phrases``."""
@@ -58,7 +64,7 @@ _CHANGING: Final = re.compile(r"(?<![\w-])(?<!node )[0-9A-F]*\d[0-9A-F/.:]*")
 
 
 class LineGroups:
-    """Merges the repeats of a line into its first occurrence. The lines of each log must be added in time order.
+    """Merges the repeats of a log line into its first occurrence. Add the lines of each log in time order.
 
     Args:
         breaks_ns: Sorted times across which repeats are never merged, even if there is no pause.
@@ -96,13 +102,14 @@ def what_was_said(
     The nodes' clocks are assumed to agree with this machine's clock.
 
     Args:
-        rules: Lines that match these rules are kept, however many other lines there are. For a pattern that asks
-            for the latest line, the last one before ``start_ns`` is kept too.
+        rules: Lines that match these rules are kept, however many other lines there are. For a pattern that
+            asks for the latest line, the last match before ``start_ns`` is kept too.
         faults: Repeats of a line are not merged across the start or the healing of a fault.
     """
     wall_ns = time.time_ns() - now_ns()
     breaks_ns = _breaks_ns(faults)
-    # All systems' phrases apply, because an attached or as-written cluster may run any of their programs.
+    # Use the phrases of all systems, because an attached cluster, or a lab that runs the user's own files,
+    # may run any system's programs.
     own = (re.escape(phrase) for traits in TRAITS.values() for phrase in traits.notable_log_phrases)
     notable = re.compile("|".join((_NOTABLE, *own)), re.IGNORECASE)
     wanted: dict[str, dict[re.Pattern[str], None]] = defaultdict(dict)

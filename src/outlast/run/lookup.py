@@ -21,7 +21,7 @@ _KINDS: Final = {
     "matrix.json": "is a matrix, not a single run",
     "live.json": "has not finished",
 }
-"""The files that mark a directory as a result, each with the reason why its history cannot be read."""
+"""The files that mark a directory as a result, each with the reason why it is not a finished run, if any."""
 _STARTED: Final = re.compile(r"\d{8}T\d{6}Z")
 
 
@@ -35,10 +35,11 @@ def directory_with(file: str, text: str) -> Path | None:
 
 
 def resolve_last(text: str) -> str:
-    """Return the path of the latest run for ``last``, and any other text unchanged.
+    """If ``text`` is ``last``, return the path of the latest run. Otherwise return ``text`` unchanged.
 
-    The latest run is the one that started last, even if it has not finished: falling back to an older run could show
-    a pass that does not belong to the last command. A stored run that is itself called ``last`` takes precedence.
+    The latest run is the one that started last, even if it has not finished: falling back to an older run
+    could show a pass that does not belong to the last command. A stored run that is itself called ``last``
+    takes precedence.
 
     Raises:
         ConfigError: No run is stored.
@@ -53,7 +54,7 @@ def resolve_last(text: str) -> str:
         if (marker := _marker(str(folder))) is not None:
             latest.append(
                 (started, (folder / marker).stat().st_mtime_ns, folder)
-            )  # the time in a name has whole seconds only, so the modification time breaks ties
+            )  # a run's name has a resolution of one second, so the modification time breaks ties
     if not latest:
         raise ConfigError(
             f"cannot find the last run: no runs are stored in {runs_folder()}",
@@ -78,7 +79,7 @@ def find_run(text: str) -> Path:
 
 
 def run_reference(store: str) -> str:
-    """Return the shortest text that finds a stored run: its name if it is among the stored runs, else its path."""
+    """Return the shortest reference to a stored run: its name if that resolves to the run, else its path."""
     name = Path(store).name
     is_found = not os.path.lexists(name) and run_folder(name) == Path(store)
     return name if is_found else store

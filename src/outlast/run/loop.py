@@ -50,7 +50,7 @@ class RunDriver(ABC):
         return ()
 
     def watching(self) -> AbstractAsyncContextManager[object]:
-        """Return a context that runs the driver's own monitors. It is exited after the subject has recovered."""
+        """Return a context that runs the driver's own monitors, and that is exited after the subject has recovered."""
         return nullcontext()
 
     @abstractmethod
@@ -59,14 +59,17 @@ class RunDriver(ABC):
 
     @abstractmethod
     async def drive(self) -> None:
-        """Return when the workload should end. Heal the faults first, even after an error or a cancellation."""
+        """Drive the run until the workload should end.
+
+        An implementation must heal its faults before it returns, even after an error or a cancellation.
+        """
 
     @abstractmethod
     async def stop_load(self) -> None:
-        """Stop the clients. It is called even if ``start_load`` failed."""
+        """Stop the clients. This method is called even if ``start_load`` failed."""
 
     def is_judged_after(self, error: BaseException) -> bool:
-        """Return whether a run that an error or a cancellation cut short still gets a final read and is checked."""
+        """Return whether the run still gets a final read and a verdict after this error or cancellation."""
         return False
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More | None]:
@@ -75,10 +78,10 @@ class RunDriver(ABC):
 
 
 class Subject(ABC):
-    """What a run tests.
+    """The target of a run, such as a cluster or an external endpoint.
 
     Attributes:
-        folder: Where the run is stored.
+        folder: The directory in which the run is stored.
     """
 
     folder: Path
@@ -88,7 +91,7 @@ class Subject(ABC):
         return False
 
     def held(self) -> AbstractAsyncContextManager[object]:
-        """Return a context for whatever must stay in effect until the run has been checked."""
+        """Return a context for state that must last until the run has been checked, such as permanent faults."""
         return nullcontext()
 
     def watched(self) -> AbstractAsyncContextManager[object]:
@@ -108,7 +111,12 @@ class Subject(ABC):
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
-        """Wait until the subject is healthy. Return the seconds since the last healing, and what is still wrong."""
+        """Wait until the subject is healthy.
+
+        Returns:
+            The seconds from the last healing until the subject was healthy (None if unknown), and a
+                description of any remaining problem ("" if none).
+        """
         return None, ""
 
     @abstractmethod
@@ -127,8 +135,8 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
 
     Raises:
         UnavailableError, ConfigError: The run is not possible here. Nothing is stored.
-        Exception: Any other error that ended the run. The recordings are stored first. A ClusterError that
-            overload of this machine may have caused becomes a TooBusyError.
+        Exception: Any other error that ended the run. The recordings are stored first. If overload of this
+            machine may have caused a ClusterError, a TooBusyError is raised instead.
     """
     record = RunRecord((), (), 0, 0, complete=False, rejoin_s=None, trouble="")
 

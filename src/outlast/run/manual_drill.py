@@ -19,13 +19,13 @@ from outlast.timeout_scaling import scaled
 BY_HAND: Final = "by-hand"
 POLL_S: Final = 0.1
 SILENCE_S: Final = 2.0
-"""A node that does not respond, or a workload that gets no acknowledgement, for this long counts as broken."""
+"""How long a node may not respond, or a workload get no acknowledgement, before it counts as failed."""
 STEADY_S: Final = 10.0
-"""The run ends when the cluster has been healthy again for this long."""
+"""How long the cluster must be healthy again before the run ends, in seconds."""
 
 
 def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
-    """Return the by-hand drill. Its duration is the longest time that it waits.
+    """Return the by-hand drill. Its duration is an upper limit on the run.
 
     Args:
         overrides: The ``key=value`` arguments of ``--set``.
@@ -101,8 +101,8 @@ class Bystander:
     def _signs(self) -> list[tuple[int, str, str]]:
         """Return the current signs of a failure or a role change.
 
-        Each sign is a tuple of the monotonic time at which all was last well, the affected node or "clients",
-        and a description.
+        Each sign is a tuple of the monotonic time at which things were last seen working, the affected node
+        or "clients", and a description.
         """
         signs, now = [], now_ns()
         for seen in self._observer.latest():

@@ -18,8 +18,8 @@ class ManualNemesis:
             read needs a healthy cluster.
 
     Attributes:
-        begun: Is set when the workload has started.
-        ending: The caller sets this to end the workload.
+        begun: An event that is set when the workload has started.
+        ending: An event that the caller sets to end the workload.
     """
 
     def __init__(self, injections: Injections) -> None:
@@ -27,7 +27,10 @@ class ManualNemesis:
         self.begun = asyncio.Event()
         self.ending = asyncio.Event()
         self.operator_acted: Callable[[str], None] | None = None
-        """Receives each operator action on a system without a manager. The caller must run the operator itself."""
+        """A callback for each action of the simulated operator, on a system without a cluster manager.
+
+        The caller must run the simulated operator.
+        """
 
     @property
     def records(self) -> Sequence[FaultRecord]:
@@ -36,7 +39,7 @@ class ManualNemesis:
 
     @property
     def late_s(self) -> float:
-        """The longest delay of an injection."""
+        """The longest delay of an injection past its planned time, in seconds."""
         return self._injections.late_s
 
     def begin(self, start_ns: int) -> None:

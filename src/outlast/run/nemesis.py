@@ -32,13 +32,16 @@ from outlast.units import NS_PER_S
 FAILOVER_GRACE_S: Final = 15.0
 
 AIM_NS: Final = 150_000_000
-"""How far ahead of its planned time a step resolves its targets, so that this does not delay the injection."""
+"""How long before its planned time a step resolves its targets, in nanoseconds.
+
+The targets are resolved early so that resolving them does not delay the injection.
+"""
 
 T = TypeVar("T")
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
 _ROUND_S: Final = 0.3
-"""The time from the manager's probe of its server until it has renewed its leader key."""
+"""The time from the cluster manager's probe of its server until it has renewed its leader key, in seconds."""
 _HEALTH_POLL_S: Final = 1.0
 _EXTERNAL_RECOVERY_S: Final = 120.0
 
@@ -49,8 +52,9 @@ class Nemesis(Injections):
     Args:
         seed: Determines every random choice.
         injector: Looks up a fault by name.
-        keep: Takes over a fault with ``heal: never``. Without it, such a fault is healed at the end.
-        observed: Returns the latest observations, which make the wait for a failover cheaper.
+        keep: A callback that takes ownership of each fault with ``heal: never``. Without the callback, such a
+            fault is healed at the end.
+        observed: Returns the latest observations, which save logins while waiting for a failover.
 
     Attributes:
         records: One record for each step whose injection was attempted, in order of injection.
@@ -73,14 +77,17 @@ class Nemesis(Injections):
         self._keep = keep
         self._observed = observed
         self._tasks: list[asyncio.Task[None]] = []
-        self._overdue: set[int] = set()  # steps that are due but have not been injected yet
-        self._extensions: list[asyncio.Task[object]] = []  # waits that may go on past the end
+        self._overdue: set[int] = set()  # indexes of steps that are due but not yet injected
+        self._extensions: list[asyncio.Task[object]] = []  # waits that may continue past the planned end
         self._delays: dict[int, asyncio.Task[int]] = {}
         self._hold: Callable[[FaultRecord], Awaitable[bool]] | None = None
-        """Is awaited before a held fault is healed. It returns whether the clients work again."""
+        """A callback that waits for the clients to recover from a fault, and returns whether they did.
+
+        It is awaited before healing the fault of a step that has ``is_held`` set.
+        """
         self._to_hold: list[OpenInjection] = []
-        self._held_ns = 0  # for how long the latest fault was held
-        self._is_halted = False  # the user's own cluster has not recovered, so it gets no further step
+        self._held_ns = 0  # how long the latest healing was delayed to let the clients recover
+        self._is_halted = False  # set if an attached cluster fails to recover, to skip the remaining steps
 
     async def run(
         self,
@@ -91,13 +98,14 @@ class Nemesis(Injections):
         """Execute the plan until ``end_ns``, then heal every fault that is still active.
 
         A fault with ``heal: after_failover`` stays for as long as the cluster's settings allow the failover
-        to take, even if that is past ``end_ns``. The time for which a fault is held postpones the end too.
+        to take, even if that is past ``end_ns``. The end is also postponed by any time spent waiting for the
+        clients to recover before a healing.
 
         Args:
-            recovered: Is awaited with the records after the last step has finished. The run ends as soon as
-                it returns.
-            resumed: Returns when writes succeed again. A sequential step waits for it, and ``end_ns`` is
-                postponed by the resulting delay.
+            recovered: A callback that waits for the cluster to recover. It is called with the fault records
+                after the last step has finished, and the run ends as soon as it returns.
+            resumed: A callback that returns when writes succeed again. A sequential step waits for it, and
+                ``end_ns`` is postponed by the resulting delay.
         """
         self._delays = {
             place: asyncio.create_task(self._delay_ns(step, place, resumed))
@@ -128,7 +136,7 @@ class Nemesis(Injections):
                 raise result
 
     async def _wait_for_end(self, end_ns: int, recovered: Recovered | None) -> bool:
-        """Return True as soon as the cluster has recovered, or else False at the end."""
+        """Wait until ``end_ns`` and return False, or return True earlier if the cluster recovers."""
         if recovered is None or not self._tasks:
             await asyncio.sleep(seconds_until(end_ns))
             return False
@@ -152,8 +160,8 @@ class Nemesis(Injections):
         await asyncio.sleep(seconds_until(planned - AIM_NS))
         self._overdue.add(place)
         try:
-            # Wait for overdue earlier repeats of this step. Otherwise, all of them would be injected at the
-            # moment when their target comes back.
+            # Wait for overdue earlier repeats of this step. Otherwise, all the repeats would be injected
+            # together as soon as their target comes back.
             if earlier := [self._tasks[at] for at in self._overdue if is_repeat_of(step, self._plan[at])]:
                 await asyncio.wait(earlier)
             opened = await self.inject(
@@ -178,7 +186,8 @@ class Nemesis(Injections):
         if step.heal == "end":
             return
         done = self.records[opened.place].at_ns
-        if step.sequential:  # however slow the injection was, the next step must find this fault healed
+        # Allow for a slow injection, so that this fault is still healed before the next step.
+        if step.sequential:
             end_ns += max(0, done - planned)
         if step.heal == "after_failover":
             allowed_ns = done + int(self._cluster.model.outage_s * NS_PER_S)
@@ -190,7 +199,7 @@ class Nemesis(Injections):
             self._held_ns = await self._extending(self._hold_fault(opened))
             self._to_hold.remove(opened)
             end_ns += self._held_ns
-        while now_ns() < end_ns:  # after end_ns, run() heals it
+        while now_ns() < end_ns:  # after end_ns, run() heals the fault
             if await self.try_heal(opened):
                 return
             await asyncio.sleep(RETRY_S)
@@ -202,7 +211,7 @@ class Nemesis(Injections):
         return task
 
     async def _hold_fault(self, opened: OpenInjection) -> int:
-        """Keep a fault until the clients work again or the limit has passed, and return the ns that this took."""
+        """Keep a fault active until the clients recover or the downtime limit passes. Return the wait in ns."""
         record, began_ns = self.records[opened.place], now_ns()
         if self._hold is None or record.effective is False:
             return 0
@@ -272,9 +281,9 @@ class _ExpectsResets(Protocol):
 
 
 async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None]) -> None:
-    """Arrange the worst case on a node that its watchdog may reset."""
+    """Prepare a node for a reset by its watchdog, so that the reset causes the longest possible downtime."""
     is_arranged = False
-    with contextlib.suppress(ClusterError):  # no member of the DCS answers without a login
+    with contextlib.suppress(ClusterError):  # raised if no DCS member answers without a login
         is_arranged = not isinstance(cluster, _ExpectsResets) or await cluster._expect_reset(node)
     if not is_arranged:
         say(f"the leader of the DCS cannot be moved to {node}, so the downtime may not be the longest")
@@ -282,7 +291,7 @@ async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None])
 
 @runtime_checkable
 class _RecordsSyncLate(Protocol):
-    """A cluster whose view shows a synchronous standby before the manager would promote that standby."""
+    """A cluster that reports a standby as synchronous before its manager has recorded it as promotable."""
 
     sync_record_delay_s: float
 
@@ -290,7 +299,8 @@ class _RecordsSyncLate(Protocol):
 async def _wait_until_healthy(cluster: Cluster) -> str:
     """Wait until the cluster is healthy and, with synchronous replication, has a synchronous standby.
 
-    Return "", or what is still wrong after the time that a failover may take. The user's own cluster gets longer.
+    Returns "" on success, or a description of the remaining problem on timeout. The timeout is the time that
+    a failover may take, and at least ``_EXTERNAL_RECOVERY_S`` for an attached cluster.
     """
 
     async def unhealthy() -> str:
@@ -323,7 +333,7 @@ async def _worst_moment(
 ) -> None:
     """Wait for the point in the manager's loop at which a fault takes longest to detect.
 
-    Unless this is the first step, the manager gets one extra iteration of its loop.
+    Unless this is the first step, the wait includes one extra iteration of the manager's loop.
     """
     timeout_s, query = cluster.model.outage_s, system(cluster.spec.system)._loop_query(cluster.spec)
     with contextlib.suppress(ClusterError):  # the target does not exist; the injection reports that

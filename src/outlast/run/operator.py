@@ -1,4 +1,4 @@
-"""Acts as the operator of a system that needs one, while a drill, a test or a soak runs on it."""
+"""Simulates a human operator for a system that has no cluster manager, during a drill, a test or a soak."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.systems.service import SERVICES
 
 
 def script_folders(cluster: Cluster) -> list[Path]:
-    """Return the directories from which Outlast, and its scripts on service hosts, read a run's restrictions."""
+    """Return the directories in which Outlast and its operator scripts look for a run's operator restrictions."""
     hosts = cluster.lab.hosts
     names = (
         service.name for service in cluster.spec.services if SERVICES[service.kind].runs_operator_scripts

@@ -1,4 +1,7 @@
-"""Faults with ``heal: never``: they stay through recovery and the final read, and are undone once the run is stored."""
+"""Handles faults with ``heal: never``.
+
+Such a fault stays active through recovery and the final read. It is undone after the run has been stored.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ _NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s")
 
 
 def check_permanent(drill: DrillSpec) -> None:
-    """Raise ConfigError if a ``heal: never`` is impossible, or leaves a limit with nothing to measure."""
+    """Raise ConfigError if a fault cannot have ``heal: never``, or if that leaves a limit with nothing to measure."""
 
     def refusal(reason: str, key: str, hint: str) -> ConfigError:
         return ConfigError(reason, file=f"drill {drill.name}", key=key, hint=hint)
@@ -86,7 +89,7 @@ class PermanentFaults:
             await asyncio.shield(self._undo(before))
 
     def keep(self, opened: OpenInjection) -> None:
-        """Take over an injection, and prevent the operator and other healings from restarting what it stopped."""
+        """Take ownership of a permanent fault, and keep the processes that it stopped from being restarted."""
         self._kept.append(opened)
         if _stops_processes(opened.fault):
             hosts, targets = self._cluster.lab.hosts, opened.injection.targets
@@ -95,7 +98,10 @@ class PermanentFaults:
             self._restrictions.write(script_folders(self._cluster))
 
     async def _undo(self, spared: Collection[Path]) -> None:
-        """Heal the faults that the run left active, except for the journal entries in ``spared``, which predate it."""
+        """Heal the faults that the run left active.
+
+        ``spared`` lists journal entries from before the run, which stay.
+        """
         if not self._kept:
             return
         cluster = self._cluster

@@ -27,7 +27,7 @@ class PlannedInjection:
         fast_forward: Whether failure detection is skipped if the fault powers a node off.
         worst_timing: Whether the step waits for the moment at which detection takes longest.
         sequential: Whether the step waits until the cluster has recovered from the earlier steps.
-        is_held: Whether its healing waits until the clients work again, or the downtime limit has passed.
+        is_held: Whether the healing waits until the clients have recovered or the downtime limit has passed.
     """
 
     at_s: float
@@ -81,7 +81,11 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
 
 
 def _is_held(entry: TimelineEntry, drill: DrillSpec) -> bool:
-    """A drill that states when to heal a fault gets just that, unless it asks for unaided recovery."""
+    """Return whether the healing of an entry's fault must wait for the clients to recover.
+
+    The drill's ``unaided`` setting decides, if it is set. Otherwise the healing waits for ``heal:
+    after_failover``, and for a fault in ``LOSSES`` whose entry has no explicit ``heal``.
+    """
     if entry.fault is None:
         return False
     if drill.unaided is not None:
@@ -90,5 +94,8 @@ def _is_held(entry: TimelineEntry, drill: DrillSpec) -> bool:
 
 
 def step_rng(seed: int, place: int) -> random.Random:
-    """Return the random generator for one step. Each step has its own, so that timing cannot change its choices."""
+    """Return the random generator for one step.
+
+    Each step has a separate generator, so that the timing of other steps cannot change its choices.
+    """
     return random.Random(f"{seed}/{place}")

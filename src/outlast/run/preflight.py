@@ -1,8 +1,8 @@
 """Rejects a drill before its lab is started, for every problem that can be detected without a lab.
 
-``validate``, ``drill``, suites, matrices, campaigns and chaos all call ``preflight``. It prepares the drill
-on a stub of the cluster, with the same code that later prepares it on the running cluster, so the two cannot
-disagree.
+``validate``, ``drill``, suites, matrices, campaigns and chaos all call ``preflight``. ``preflight`` prepares
+the drill on a stub of the cluster. The same code later prepares the drill on the running cluster, so both
+apply the same rules.
 """
 
 from __future__ import annotations
@@ -42,10 +42,10 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     lifecycle.check_spec(spec)
     upgrades = any(fault(step.fault).mechanism is Mechanism.UPGRADE for step in planned.plan)
     if upgrades and not system(spec.system).is_installed(spec):
-        # Skip the timeline. The versions can be compared only after bring-up has offered to download the
-        # missing server.
+        # Do not validate the timeline. An upgrade's versions can be compared only after lab startup has
+        # offered to download the missing server.
         planned = replace(planned, drill=replace(planned.drill, timeline=()), plan=())
     cluster = unstarted(spec, CLIENT_HOST)
-    # The members of a consensus group elect their first leader themselves.
+    # In a consensus group the first primary is unknown, because the members elect their leader.
     first_primary = spec.primary().name if isinstance(cluster, HasServers) else None
     prepare_drill(planned, cluster, first_primary=first_primary)

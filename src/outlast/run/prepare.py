@@ -3,7 +3,7 @@
     DrillSpec ─▶ plan_drill ─▶ PlannedDrill ─▶ prepare_drill ─▶ PreparedDrill
                  before there is a lab          on the cluster
 
-Later stages receive the result of each step, so they do not need to repeat it.
+Later stages receive the result of each step, so no step needs to be repeated.
 """
 
 from __future__ import annotations
@@ -208,7 +208,7 @@ def cluster_checkers(drill: DrillSpec, planned: int, cluster: Cluster) -> tuple[
 
 
 def priorities(nodes: Iterable[NodeSpec]) -> Mapping[str, int]:
-    """Return the priorities for promotion by node; read-only nodes are never promoted."""
+    """Return each node's promotion priority. Read-only nodes and nodes without a priority are left out."""
     return {
         node.name: node.priority for node in nodes if node.role != "read-only" and node.priority is not None
     }

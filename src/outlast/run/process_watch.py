@@ -23,7 +23,7 @@ TIMEOUT_S: Final = 2.0
 
 @runtime_checkable
 class ShowsWaits(Protocol):
-    """A cluster that does not share its hosts, and whose process titles show what the processes wait for."""
+    """A cluster whose process titles show what each process is waiting for. The cluster must not share its hosts."""
 
     def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
         """Return a description of each waiting process, keyed by its pid and title."""
@@ -32,7 +32,7 @@ class ShowsWaits(Protocol):
 
 @runtime_checkable
 class _ListsProcesses(Protocol):
-    """A cluster whose hosts run no agent, so that it lists their processes itself."""
+    """A cluster that lists its nodes' processes itself, because its hosts run no agent."""
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]: ...
 
@@ -45,7 +45,7 @@ class ProcessWatch:
         self._groups = LineGroups()
 
     def lines(self) -> tuple[Said, ...]:
-        """Return the waits so far, as lines of the log ``processes``."""
+        """Return the waits observed so far, as lines of a synthetic log named ``processes``."""
         return self._groups.lines()
 
     @contextlib.asynccontextmanager

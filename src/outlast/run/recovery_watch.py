@@ -19,17 +19,17 @@ from outlast.systems.base import Cluster
 from outlast.units import NS_PER_S
 
 STEADY_NS: Final = NS_PER_S
-"""How long every node must have kept its role and followed the primary."""
+"""How long every node must keep its role before the cluster can count as recovered, in nanoseconds."""
 POLL_S: Final = 0.1
 VIEW_POLL_S: Final = 0.25
 
 
 class RecoveryWatch:
-    """Watches a cluster under load after the last step of its timeline.
+    """Detects when a cluster under load has recovered from the last step of a drill's timeline.
 
     Args:
         cluster: The cluster under test.
-        observer: Its running observer.
+        observer: The observer of that cluster, which must be running.
         last_acks: Returns the time of each worker's last acknowledgement, in monotonic ns.
     """
 
@@ -47,7 +47,8 @@ class RecoveryWatch:
         """Return when the cluster has recovered. The caller must apply a timeout."""
         self._observer.look_closely()
         healthy_ns: int | None = None
-        # The user's own proxy or virtual IP may still move clients back to the node that has just returned.
+        # Also wait for a failback: the user's own proxy or virtual IP may still move clients back to the node
+        # that has just returned.
         failback_ns = getattr(self._cluster, "_failback_s", 0) * NS_PER_S
         while True:
             pause_s = POLL_S

@@ -32,7 +32,8 @@ class RunRequest:
         keep: Whether to leave a new lab running afterwards.
         say: Receives progress messages.
         new_folder: Creates the directory for a run, given its name.
-        accept_differences: Applies the cluster setting of this name to a lab that is already running.
+        accept_differences: Whether to turn on the cluster setting ``accept_differences``, even for a lab that
+            is already running.
     """
 
     seed: int

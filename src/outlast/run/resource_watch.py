@@ -23,7 +23,7 @@ ASK_TIMEOUT_S: Final = 5.0
 
 
 def own_resident_bytes() -> int:
-    """Return this program's resident memory."""
+    """Return the resident memory of this process, in bytes."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
@@ -36,7 +36,7 @@ class ResourceWatch:
 
     @contextlib.asynccontextmanager
     async def running(self, load: Load, duration_s: float) -> AsyncIterator[None]:
-        """Take samples until the block ends. Its expected duration determines the sampling interval."""
+        """Take samples until the block ends. ``duration_s``, the expected length, determines the sampling interval."""
         task = asyncio.create_task(self._watch(load, max(PAUSE_S_MIN, duration_s / SAMPLES_MAX)))
         try:
             yield

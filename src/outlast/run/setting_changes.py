@@ -1,4 +1,4 @@
-"""Finds a change of settings that may prevent a failure, in the catalogue of remedies that ``outlast assess`` uses."""
+"""Suggests a change of settings that may prevent a failure, using the same remedies as ``outlast assess``."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
 def with_setting_change(
     finding: Finding, rule: CauseRule, document: RunDocument, settings: Mapping[str, str] | None = None
 ) -> Finding:
-    """Add a suggested change of settings, and its cost, to the cause of a failed finding, if the system knows one.
+    """Add a suggested change of settings, with its cost, to a failed finding's cause, if a remedy is known.
 
     Args:
         finding: A finding whose cause has been identified.
-        rule: The rule that identified the cause. It names the relevant settings. The catalogue offers other
-            remedies too, but only another run could show which of those help.
+        rule: The rule that identified the cause. Only remedies that change a setting named by this rule are
+            suggested, because it would take another run to show whether any other remedy helps.
         document: The run's document, which supplies the cluster and the drill.
         settings: The run's settings, by dotted name. The change omits settings that already have the
             suggested value.
@@ -64,7 +64,7 @@ def _advised(
             changed = {key: value for key, value in remedy.settings.items() if not _has(settings, key, value)}
             if any(key.rpartition(".")[2] in rule.changes for key in changed):
                 return replace(cause, change=SettingChange(changed, remedy.cost))
-    if rule.remedy:  # keep the rule's remedy, or none if the cluster already follows it
+    if rule.remedy:  # keep the cause's remedy, which is empty if the cluster already follows it
         return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
     return replace(cause, remedy=cause.remedy or advice)

@@ -18,7 +18,10 @@ UNJUDGED: Final = "limits"
 
 
 def judgeable(limits: Mapping[str, Limit], workload: str) -> dict[str, Limit]:
-    """Return the limits that apply to a workload. Use this for generated drills only, never to drop a user's limits."""
+    """Return the limits that can be checked with a workload.
+
+    Use this only for generated drills. A limit that the user has set must not be dropped silently.
+    """
     return {name: limit for name, limit in limits.items() if can_judge(name, WORKLOADS[workload])}
 
 

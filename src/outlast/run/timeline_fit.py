@@ -49,7 +49,7 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
     found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
     if entry.heal != "after_failover":
         return
-    # The fault is healed as soon as the primary is not among its targets.
+    # With after_failover, the fault is healed as soon as the primary is not among its targets.
     if not any(kinds & Scope.PRIMARY for candidates in found for kinds in candidates.kinds):
         reason = f"{on} is not the primary, so the fault would be healed immediately"
     elif on == "all" or len(cluster.spec.nodes) == 1:
