@@ -1,4 +1,4 @@
-"""Which faults a cluster must overcome by itself, and which are meant to pass."""
+"""Classifies faults as losses, which a cluster must survive without help, or as brief disruptions."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ LOSSES: Final = frozenset(
         "wal_full",
     }
 )
-"""These take a host or a service away, and nobody knows when it will be back."""
+"""The faults that remove a host or a service for an unknown length of time."""
 
 BRIEF: Final = frozenset(
     {
@@ -39,11 +39,14 @@ BRIEF: Final = frozenset(
         "stop_all_start_all",
     }
 )
-"""Deliberate stops and overloads. They are judged on the recovery that follows."""
+"""The faults that are temporary by nature: deliberate stops and overloads.
+
+They are judged on the recovery after the fault ends.
+"""
 
 
 def takes_only_its_targets(fault: str, params: Mapping[str, object]) -> bool:
-    """Return whether a fault is a loss that leaves the other members in touch with each other and up to date."""
+    """Return whether a fault is in ``LOSSES`` and leaves the other members connected and replicating."""
     cuts_others = params.get("kind") in ("halves", "majority-ring", "replication-only")
     return (
         fault in LOSSES

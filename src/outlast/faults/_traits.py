@@ -1,4 +1,4 @@
-"""The properties of faults that decide whether their labs can run at the same time, or be used again."""
+"""Groups of faults that determine whether a lab can be reused, or can run in parallel with other labs."""
 
 from __future__ import annotations
 
@@ -18,4 +18,4 @@ For any other fault, Outlast cannot verify that healing left nothing behind.
 """
 
 CPU_BOUND: Final = ("process_kill", "switchover")
-"""The faults whose downtime is work, such as crash recovery, and not the wait for a timeout."""
+"""The faults whose downtime is spent on work, such as crash recovery, and not on waiting for a timeout."""

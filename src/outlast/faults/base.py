@@ -103,7 +103,7 @@ class End:
 
 
 class Mechanism(StrEnum):
-    """The mechanism that a fault uses. If it does not work on a machine, none of its faults do."""
+    """The mechanism that a fault uses. If a mechanism does not work on a machine, no fault that uses it does."""
 
     SIGNAL = "signal"  # signals sent to processes on a host
     AGENT = "agent"  # a helper program that runs on the target host until it is stopped
@@ -124,7 +124,9 @@ class Mechanism(StrEnum):
 
 
 class Fault(MayBeUnavailable[Cluster], ABC):
-    """A fault. ``prepare`` plans an injection, Outlast records it, and then ``act`` performs it.
+    """The base class of all faults.
+
+    ``prepare`` plans an injection, Outlast records the plan in the journal, and then ``act`` performs it.
 
     Attributes:
         name: The fault's name, such as ``process_kill``.
@@ -151,11 +153,11 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     keeps_power_off: bool = False
     needs_servers: bool = False
     _destroys: tuple[FeatureKind, ...] = ()
-    """The kinds of feature that it destroys on purpose, and that need not work afterwards."""
+    """The kinds of cluster feature that this fault destroys on purpose, so that they need not work afterwards."""
     _targets_hosts: bool = True
-    """False if its injections name something else, such as an operator."""
+    """Whether the fault's targets are hosts. False if they are something else, such as an operator."""
     _heal_wait_s: float = 0.0
-    """How long healing may wait for a machine that is rebooting."""
+    """Extra time that healing may take, in seconds, because it has to wait for a machine to reboot."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return the reason why the fault cannot be injected into this cluster, or None if it can.
@@ -185,7 +187,8 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Do any slow preparation before the workload starts, without disturbing the cluster.
 
-        ``on`` is the step's target. ``act`` must also work without this call. Raises UnavailableError.
+        ``on`` is the step's target. ``act`` must work even if ``set_up`` was not called. Raises
+        UnavailableError.
         """
 
     @abstractmethod
@@ -220,7 +223,10 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
     def _end_found_by_healing(self, injection: Injection) -> End | None:
-        """Return how the fault had ended by itself, if only ``heal`` could find that out."""
+        """After ``heal``, return how the fault had already ended by itself, or None if it had not.
+
+        Override this for a fault whose early end can be detected only while healing it.
+        """
         return None
 
     @abstractmethod

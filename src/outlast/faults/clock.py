@@ -1,8 +1,8 @@
 """Faults that make a node's wall clock jump or drift. They require per-node clocks (``--set clocks=on``).
 
-Programs that get the time from the C library see the change. Go programs do not, because they bypass it. Only
-the wall clock changes: monotonic time is unaffected, as when an administrator or NTP sets a clock. Healing
-resets the clock, which causes another jump. That jump is part of the experiment.
+Programs that get the time from the C library see the change. Go programs do not, because they bypass the C
+library. Only the wall clock changes: monotonic time is unaffected, as when an administrator or NTP sets a
+clock. Healing resets the clock, which causes another jump. That jump is part of the experiment.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ class WallClock(Fault):
         return Injection(self.name, targets, params, {"offset_s": offsets})
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the clock is back at its original offset."""
+        """Report that the fault ended early (``LEAKED``) if the clock is back at its original offset."""
         (target,) = injection.targets
         is_back = abs(the_clock(cluster, target).offset_s - was_s(injection, target)) < LEAST_S / 100
         return End(Ending.LEAKED, f"the clock of {target} was reset") if is_back else None

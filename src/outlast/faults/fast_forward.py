@@ -23,7 +23,10 @@ from outlast.systems.registry import is_external, system
 from outlast.timeout_scaling import scaled_deadline_ns
 
 STORE_TIMEOUT_S: Final = 5.0
-"""Long enough for the DCS to elect a new leader, in case its old leader lost power together with the node."""
+"""How long to retry revoking a lease in the DCS, in seconds.
+
+This allows the DCS to elect a new leader, in case its old leader lost power together with the node.
+"""
 RETRY_S: Final = 0.1
 _NODE_TARGETS: Final = ("primary", "one-standby", "sync-standby", "minority", "majority", "all")
 

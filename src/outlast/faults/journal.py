@@ -31,12 +31,12 @@ from outlast.timeout_scaling import scaled_deadline_ns
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0
-"""How long healing waits for a server that it needs to come back."""
+"""How long healing waits for an unavailable server that it needs, in seconds."""
 RETRY_S: Final = 0.5
 
 
 class TargetError(HostError):
-    """The server that a fault acts through refused a request or did not respond. This is not a bug in Outlast.
+    """A fault's target server refused a request or did not respond. This is not a bug in Outlast.
 
     Attributes:
         is_away: Whether the server is down, starting, shutting down or unresponsive, so that the request may
@@ -127,10 +127,11 @@ async def inject(
 
 
 async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
-    """Heal an injection on those targets that still exist. A node may have been removed since the injection.
+    """Heal an injection, skipping any target that has been removed from the lab since.
 
-    A server that ``heal: never`` keeps down cannot be sent SQL. Its part of the injection becomes a new
-    journal entry, to be healed after the run. Other errors from the fault are propagated.
+    A fault that is healed with SQL cannot be healed on a server that a ``heal: never`` fault keeps down. That
+    server's part of the injection becomes a new journal entry, to be healed after the run. Other errors from
+    the fault are propagated.
     """
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
     stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []
@@ -167,7 +168,8 @@ async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[lis
         spared: The paths of journal entries to leave open.
 
     Returns:
-        The healed injections, and a message for each one that could not be healed. Those stay in the journal.
+        The healed injections, and a message for each injection that could not be healed. Unhealed injections
+            stay in the journal.
     """
     healed: list[Injection] = []
     failed: list[str] = []
@@ -178,7 +180,7 @@ async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[lis
         try:
             await heal(fault(entry.injection.fault), cluster, entry.injection)
         except (OutlastError, OSError, TimeoutError) as error:
-            # Retry this one last, because healing another fault may bring the server back.
+            # Retry this entry last, because healing another fault may bring the server back.
             if is_server_away(error) and now_ns() < deadlines.setdefault(
                 entry.path, scaled_deadline_ns(SERVER_TIMEOUT_S)
             ):

@@ -34,7 +34,7 @@ class Operation(Fault):
 class MovePrimary(Operation):
     """Asks the cluster manager to change the primary.
 
-    The manager chooses the new one unless ``to`` names a node.
+    The manager chooses the new primary unless ``to`` names a node.
     """
 
     params = (Param("to", None, "", "node to promote (by default, the cluster manager chooses)"),)
@@ -65,7 +65,7 @@ class MovePrimary(Operation):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Record the current primary. Raises HostError if the target is neither it nor the node named by ``to``."""
+        """Record the current primary. Raises HostError if the target is neither the primary nor the node ``to``."""
         old = await _primary(cluster)
         if old is not None and old not in targets and params.get("to") not in targets:
             raise HostError(
@@ -86,7 +86,7 @@ class MovePrimary(Operation):
             raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Check that there is a primary, and that it is not the old one."""
+        """Check that there is a primary, and that it is a different node from the old primary."""
         old, primary = injection.details.get("old"), await _primary(cluster)
         return Effect(primary not in (None, old), f"the primary was {old} and is now {primary or 'unknown'}")
 
@@ -131,7 +131,11 @@ class Restart(Operation):
 
 
 def _failure(error: ClusterError | TimeoutError) -> StalledError | HostError:
-    """Return the error to raise. A stalled operation counts against the cluster, but a refused one does not."""
+    """Return the error to raise for a failed operation.
+
+    A stalled operation gives StalledError, which counts against the cluster. A refused operation gives
+    HostError, which does not.
+    """
     if isinstance(error, TimeoutError):  # a command on a host started but did not finish
         return StalledError(str(error) or "the command timed out")
     cause: BaseException | None = error

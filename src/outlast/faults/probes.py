@@ -26,7 +26,7 @@ async def booted_ns(host: Host) -> int | None:
 async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | None:
     """Return how a SIGSTOP pause of these processes has ended, or None if they are still stopped.
 
-    The fault has leaked if any of them is running again. The cluster has recovered if all of them were
+    The ending is ``LEAKED`` if any of the processes is running again, and ``RECOVERED`` if all of them were
     killed.
     """
     running = await host.processes() if host.is_on else ()
@@ -39,5 +39,5 @@ async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | Non
 
 
 def power_ended(host: Host) -> End | None:
-    """Report a leak if a host that should be off is on. Otherwise return None."""
+    """Report that a power-off ended early (``LEAKED``) if the host is on again. Otherwise return None."""
     return End(Ending.LEAKED, f"{host.name} is powered on again") if host.is_on else None

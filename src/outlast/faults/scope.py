@@ -6,7 +6,7 @@ from enum import Flag, auto
 
 
 class Scope(Flag):
-    """Kinds of host. A fault declares those that it applies to in ``Fault.scope``."""
+    """Kinds of host. A fault's ``scope`` lists the kinds that the fault can target."""
 
     PRIMARY = auto()
     STANDBY = auto()

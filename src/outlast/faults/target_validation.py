@@ -40,8 +40,8 @@ class Candidates:
     Attributes:
         count: How many of ``hosts`` the target selects.
         kinds: The kinds of host that the target can include. The fault must apply to every item, because any
-            of them may be selected. An item that combines several kinds stands for a named host, whose role
-            may change before the injection, so the fault need apply to only one of that item's kinds.
+            item may be selected. An item can combine several kinds, for a named host whose role may change
+            before the injection. For such an item, it is enough that the fault applies to one of the kinds.
     """
 
     target: str
@@ -115,7 +115,7 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
 
 
 def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
-    """Yield a sample of the host sets that the targets could resolve to. Each candidate is in at least one."""
+    """Yield a sample of the host sets that the targets could resolve to, by rotating through the candidates."""
     for turn in range(max(len(candidates.hosts) for candidates in found)):
         chosen: list[str] = []
         for candidates in found:
@@ -162,9 +162,9 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
 
 
 def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
-    """Return a symbolic target's candidates, and a description of what a cluster needs in order to have it.
+    """Return a symbolic target's candidates, and the cluster requirement to show if it has none.
 
-    If this cluster cannot have the target, the candidates have no hosts or a count of 0. The description is
+    If this cluster cannot have the target, the candidates have no hosts or a count of 0. The requirement is
     "" for a target that only some systems provide.
     """
     spec = cluster.spec

@@ -37,7 +37,7 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
 async def _resolve_one(
     target: str, cluster: Cluster, rng: random.Random, taken: list[str]
 ) -> tuple[str, ...]:
-    """Return the hosts of one target. A target that picks one host at random avoids those in ``taken``."""
+    """Return the hosts of one target. A target that picks one host at random avoids the hosts in ``taken``."""
     if target.startswith((ZONE, LINK)):
         return _some(zone_hosts(cluster, zones_of(target, cluster.spec.zones)[0]), target)
     if target not in SYMBOLIC_TARGETS:
@@ -100,7 +100,7 @@ async def _resolve_one(
 
 
 def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
-    """Raise ConfigError if the target is a link and a fault with these parameters cannot be applied to one."""
+    """Raise ConfigError if the target is a link, and the fault has no ``peers`` parameter or has already set it."""
     if not target.startswith(LINK):
         return
     if "peers" not in params:

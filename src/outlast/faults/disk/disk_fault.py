@@ -38,7 +38,10 @@ class DiskFault(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Check that each target has a dedicated disk, unless the cluster has sealed hosts. Raises HostError."""
+        """Check that each target has a dedicated disk. Raises HostError.
+
+        The check is skipped if the hosts have their own root file systems (``HasSealedHosts``).
+        """
         if not isinstance(cluster, HasSealedHosts):
             for target in targets:
                 disk_of(cluster, target)

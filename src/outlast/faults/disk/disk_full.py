@@ -19,7 +19,7 @@ from outlast.systems.base import Cluster
 
 BALLAST: Final = ".ballast"
 ROOM_BYTES: Final = 32 * 2**20
-"""A disk no longer counts as full once it has room for two WAL segments."""
+"""The free space above which a disk no longer counts as full, in bytes: room for two WAL segments."""
 
 
 class DiskFull(DiskFault):
@@ -33,7 +33,7 @@ class DiskFull(DiskFault):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require dedicated disks, or sealed hosts, which each have their own file system."""
+        """Require dedicated disks, unless the hosts have their own root file systems (``HasSealedHosts``)."""
         return None if isinstance(cluster, HasSealedHosts) else super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -73,8 +73,8 @@ class DiskFull(DiskFault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Delete the ballast file, and start any services that have stopped.
 
-        The host's main disk is synced, so that a power loss soon afterwards does not bring a ballast file on
-        it back.
+        The host's main disk is synced, so that a power loss soon afterwards does not restore the deleted
+        ballast file.
         """
         for target in injection.targets:
             (_folder(cluster, injection, target) / BALLAST).unlink(missing_ok=True)

@@ -39,7 +39,7 @@ class DiskReadOnly(DiskFault):
         return Effect(True, f"{', '.join(injection.targets)}: the disk is read-only")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the disk accepts writes again."""
+        """Report that the fault ended early (``LEAKED``) if the disk accepts writes again."""
         (target,) = injection.targets
         return (
             None

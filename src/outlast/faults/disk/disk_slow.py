@@ -27,7 +27,7 @@ MOST: Final = 2**31
 TIMES: Final = (3, 6)
 """The minimum and maximum number of timed operations in a probe.
 
-The first is discarded, because the kernel allows an initial burst.
+The first operation is discarded, because the kernel allows an initial burst.
 """
 
 LOOK_S: Final = 1.0
@@ -62,7 +62,7 @@ class DiskSlow(DiskFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Measure each disk's baseline latency. Raises HostError if a disk is too slow for the limit to show."""
+        """Measure each disk's baseline latency. Raises HostError if a disk is already too slow to detect the limit."""
         pace = checked(params)
         before: dict[str, JSON] = {}
         for target in targets:
@@ -103,7 +103,10 @@ class DiskSlow(DiskFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the limits are no longer set. Timing the disk again would use up its I/O allowance."""
+        """Report that the fault ended early (``LEAKED``) if the I/O limits are no longer set.
+
+        The disk is not timed again, because that would use up part of its I/O allowance.
+        """
         (target,) = injection.targets
         return (
             End(Ending.LEAKED, f"the disk of {target} is no longer throttled")
@@ -137,7 +140,7 @@ def wanted(pace: DiskPace) -> list[str]:
 
 
 def probe_bytes(pace: DiskPace, what: str) -> int:
-    """Return the size of one probe operation: 1/8 s worth of the byte limit, but from one page to 4 MiB."""
+    """Return the bytes per probe operation: what the limit allows in 1/8 s, clamped between one page and 4 MiB."""
     _iops, bps = _limits(pace, what)
     return max(PAGE_BYTES, min(PROBE_BYTES_MAX, bps // 8 // PAGE_BYTES * PAGE_BYTES))
 

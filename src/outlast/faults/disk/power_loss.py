@@ -49,7 +49,7 @@ class PowerLoss(DiskFault):
         return Effect(True, f"{', '.join(injection.targets)}: unreachable, and all disk writes have stopped")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the host is on again."""
+        """Report that the fault ended early (``LEAKED``) if the host is on again."""
         return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -1,6 +1,6 @@
 """Powers a host off.
 
-Its link is disconnected before its processes are killed, so no peer sees connections close.
+The host's link is disconnected before its processes are killed, so no peer sees connections close.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class HostPowerOff(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Return the injection as it is: this fault needs no preparation."""
+        """Return the injection unchanged: this fault needs no preparation."""
         return Injection(self.name, targets, params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -43,7 +43,7 @@ class HostPowerOff(Fault):
         return Effect(True, f"{', '.join(injection.targets)}: unreachable")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if the host is on again."""
+        """Report that the fault ended early (``LEAKED``) if the host is on again."""
         return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -24,8 +24,8 @@ POWER_TIMEOUT_S: Final = 60.0
 async def answers(cluster: Cluster, host: str) -> str:
     """Probe a host with a TCP connection attempt. Describe its response, or return "" if there was none."""
     try:
-        # Any port will do. A host that is on accepts or refuses the connection, and one that is off does
-        # neither.
+        # Any port works for this probe: a host that is on accepts or refuses the connection, and a host that
+        # is off does not respond.
         (await cluster.lab.dial(cluster.lab.hosts[host].address, 1, DIAL_TIMEOUT_S)).close()
     except ConnectionRefusedError:
         return "is still reachable"
@@ -64,13 +64,13 @@ async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
             continue
         try:
             await host.plug(True)
-        except HostError:  # its power-on was interrupted before it had a link
+        except HostError:  # an interrupted power-on left the host without a link
             await host.power_off()
     await bring_back(cluster, targets)
 
 
 async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Power on the hosts that are off, and start their services that are not running.
+    """Power on the hosts that are off, and start any services on the targets that are not running.
 
     On a host that boots, starting the services counts as part of the boot. On any other host, it is the
     operator action ``start``. Hosts that the lab's restrictions keep powered off or stopped are left that
@@ -102,14 +102,14 @@ async def end_in_order(
 ) -> None:
     """Complete a shutdown by SIGTERM, which may have been interrupted, before anything is started again.
 
-    Otherwise a process that is still shutting down would be mistaken for a running one, and would exit a
+    Otherwise a process that is still shutting down would be mistaken for a healthy process, and would exit a
     moment later. Raises ClusterError if the processes do not exit in time.
 
     Args:
-        told: For each host, the pids that were or should have been sent SIGTERM. Those that are still alive
-            are sent it now.
-        pids: For each host, the pids to wait for. These are the ones in ``told``, plus those that they stop
-            in turn.
+        told: For each host, the pids that were or should have been sent SIGTERM. Any that are still alive get
+            SIGTERM now.
+        pids: For each host, the pids to wait for. These are the pids in ``told``, plus the processes that
+            shut down as a result.
     """
 
     async def alive(host: Host, of: Mapping[str, Collection[int]]) -> list[int]:

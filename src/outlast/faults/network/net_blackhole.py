@@ -1,7 +1,8 @@
 """A black hole: TCP connections still open, but the data on them is dropped.
 
 By default, only the data that the target sends is dropped. Handshakes and pure ACKs pass, so the target
-appears alive to a peer's kernel but dead to its application. Only an application-level timeout detects that.
+appears alive to a peer's kernel but dead to its application. Only an application-level timeout detects this
+state.
 """
 
 from __future__ import annotations

@@ -106,9 +106,9 @@ class NetFault(Fault):
         return joined(await together(spread(links_of(mine), LINKS_MAX), look))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if any rule is no longer active.
+        """Report that the fault ended early (``LEAKED``) if any of its rules is no longer active.
 
-        Probing again would add traffic to the links under test.
+        The links are not probed again, because that would add traffic to the links under test.
         """
         gone = len(planned_rules(injection)) - len(await self.in_force(cluster, injection))
         return (

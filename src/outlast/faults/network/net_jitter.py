@@ -15,7 +15,9 @@ from outlast.systems.base import Cluster
 _ON = (True, "true", "on", "yes")
 _OFF = (False, "false", "off", "no")
 _COUNT = 100
-_SPAN_JITTERS = 24  # the probe's duration in multiples of the jitter, which spans 12 turns of the delay
+# The probe's duration, as a multiple of the jitter. In that time the smoothly varying delay picks 12 new
+# random values.
+_SPAN_JITTERS = 24
 _INTERVAL_MS_MIN, _INTERVAL_MS_MAX = 1.0, 30.0
 _SPREAD_SHARE = 0.5
 
@@ -46,7 +48,7 @@ class NetJitter(LinkFault):
         )
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Check that the delays span at least half the jitter and, with ``reorder``, that order changes."""
+        """Check that the delays span at least half the jitter and, with ``reorder``, that packets are reordered."""
         asked = rule.conditions
         interval_ms = min(_INTERVAL_MS_MAX, max(_INTERVAL_MS_MIN, asked.jitter_ms * _SPAN_JITTERS / _COUNT))
         measured = await cluster.lab.net.probe(

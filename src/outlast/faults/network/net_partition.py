@@ -42,7 +42,7 @@ _DIRECTIONS: Final = {
 """The partition kinds that can be restricted with ``peers``, and the direction that each one blocks."""
 
 DCS_PORTS: Final = (2379, 2380, 5432)
-"""etcd's client and peer ports, and the PostgreSQL port of a monitor."""
+"""The ports that a ``dcs-only`` partition blocks: etcd's client and peer ports, and a monitor's PostgreSQL port."""
 
 POSTGRES_PORTS: Final = (5432,)
 _PROBE_COUNT: Final = 5
@@ -220,7 +220,8 @@ def partition(
 def _both_ways(group: Sequence[str], other: Iterable[str], ports: tuple[int, ...] = ()) -> list[Rule]:
     """Return the rules that block both directions between two groups.
 
-    If the groups overlap, the hosts in both are also cut off from each other. No link is in both rules.
+    If the groups overlap, the hosts that are in both groups are also cut off from each other. No link is
+    covered by both rules.
     """
     here, there = tuple(group), tuple(other)
     return [Rule(here, there, ports=ports), Rule(_without(there, here), here, ports=ports)]

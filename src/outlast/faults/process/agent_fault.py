@@ -75,7 +75,8 @@ async def agents(host: Host, name: str) -> list[int]:
 
 async def end_agent(host: Host, name: str) -> None:
     """Send SIGTERM to an agent, so that it undoes its changes and exits. Raises HostError if it does not exit."""
-    await host.signal(signal.SIGCONT, pids=await agents(host, name))  # another fault may have stopped it
+    # resume the agent first, because another fault may have stopped it
+    await host.signal(signal.SIGCONT, pids=await agents(host, name))
     await host.signal(signal.SIGTERM, pids=await agents(host, name))
 
     async def left() -> str:

@@ -22,7 +22,10 @@ from outlast.systems.base import Cluster
 
 SAMPLES: Final = 25
 SAMPLE_S: Final = 0.037
-"""The sampling interval. It divides no likely period evenly, so samples fall in all phases of the cycle."""
+"""The interval between samples of the process states, in seconds.
+
+The value divides no likely throttling period evenly, so samples fall in all phases of the cycle.
+"""
 
 
 class CpuStarve(AgentFault):
@@ -70,7 +73,7 @@ class CpuStarve(AgentFault):
         return ()
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Reject parameters from which the agent's command cannot be built."""
+        """Reject invalid parameters, by trying to build the agent's command."""
         self.words(params)
 
     async def prepare(

@@ -40,7 +40,7 @@ class CrashLoop(OnProcesses, AgentFault):
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Add the program's pid file, if it has one, and whether to kill its children too."""
+        """Return the agent's command, with the program's pid file (if any) and whether to kill its children too."""
         *start, process = self.words(params)
         kind = system(cluster.spec.system)
         program = kind.parent_processes.get(process, process)
@@ -52,7 +52,7 @@ class CrashLoop(OnProcesses, AgentFault):
         return [*start, program, kind.pid_files[program], extent]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Reject parameters from which the agent's command cannot be built."""
+        """Reject invalid parameters, by trying to build the agent's command."""
         self.words(params)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:

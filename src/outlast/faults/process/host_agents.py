@@ -1,7 +1,8 @@
-"""Helper programs that run on a lab host while a fault is active, and one that measures disk latency there.
+"""Helper programs that maintain a fault on a lab host, and a program that measures disk latency there.
 
-They outlive the Outlast command that started them, die with their host, and undo their changes on SIGTERM.
-They are called in a fork of the host's init, without an exec, so they rely only on the standard library.
+The helpers outlive the Outlast command that started them, die with their host, and undo their changes on
+SIGTERM. They are called in a fork of the host's init, without an exec, so they rely only on the standard
+library.
 """
 
 from __future__ import annotations
@@ -45,9 +46,9 @@ def crash_loop() -> int:
     """Kill a program repeatedly.
 
     The arguments are the period in seconds, the program's name, and optionally its pid file and either
-    ``tree`` (the default) or ``parent``. With a pid file, the process that it names is killed. Without one,
-    processes are selected by name, and several names can be separated by commas. ``tree`` also kills child
-    processes with a matching name, and ``parent`` does not.
+    ``tree`` (the default) or ``parent``. With a pid file, the process that the file names is killed. Without
+    a pid file, processes are selected by name, and several names can be separated by commas. ``tree`` also
+    kills child processes with a matching name, and ``parent`` does not.
     """
     period_s, process = float(sys.argv[1]), sys.argv[2]
     pid_file, extent = sys.argv[3:] or ("", "tree")
@@ -81,7 +82,7 @@ def throttle() -> int:
     """Repeatedly stop and resume the host's processes.
 
     The arguments are the fraction of time for which the processes may run, the period in seconds, and
-    optionally the names of the processes. A process that is found already stopped is never resumed.
+    optionally the names of the processes. A process that something else has stopped is left stopped.
     """
     share, period_s, names = float(sys.argv[1]), float(sys.argv[2]), sys.argv[3:]
     held: set[int] = set()
@@ -127,7 +128,7 @@ def limit_memory() -> int:
                         * resource.getpagesize()
                     )
                     soft, hard = resource.prlimit(pid, resource.RLIMIT_AS)
-                    if soft == resource.RLIM_INFINITY:  # otherwise it has inherited its parent's limit
+                    if soft == resource.RLIM_INFINITY:  # skip a process that inherited a limit
                         resource.prlimit(pid, resource.RLIMIT_AS, (mapped + headroom, hard))
                     seen.add(pid)
             time.sleep(0.2)

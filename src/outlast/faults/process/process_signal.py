@@ -67,8 +67,8 @@ class ProcessSignal(OnProcesses):
                 hint=f"set `process: {tree}`, or use process_kill or process_pause",
             )
         for target in targets:
-            # The clean way to stop a node is to stop its manager. On a node without a manager, it is to stop
-            # the server.
+            # A node is stopped cleanly by stopping its cluster manager. On a node without a manager, the
+            # server is stopped instead.
             is_clean_stop = self.number is signal.SIGTERM and len(process_names(cluster, target)) == 1
             check_process(cluster, target, SERVER if is_clean_stop and process == MANAGER else process)
 
@@ -148,7 +148,10 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
 
 
 def has_manager(cluster: Cluster, node: str) -> bool:
-    """Return whether a host has a cluster manager, which its system lists as a process before the server."""
+    """Return whether a host has a cluster manager.
+
+    A system lists the manager before the server in a host's processes.
+    """
     if isinstance(cluster, HasSealedHosts):
         return cluster.has_manager(node)
     kind = _service_kind(cluster, node)

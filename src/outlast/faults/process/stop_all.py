@@ -95,7 +95,7 @@ class StopAll(OnProcesses):
         )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report a leak if any process has started before the fault is healed."""
+        """Report that the fault ended early (``LEAKED``) if any of the target's processes is running again."""
         (target,) = injection.targets
         left = await self._pids(cluster, target, injection.params)
         return (
@@ -139,7 +139,7 @@ async def _kill_hung_managers(cluster: Cluster, nodes: list[str]) -> bool:
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
-    """Return the pids to signal: only the manager's if it stops its own server, and otherwise all of them."""
+    """Return the pids to signal: the manager's pids if the manager stops its own server, else all the node's pids."""
     if not (has_manager(cluster, node) and system(cluster.spec.system).manager_starts_server):
         return await _all_pids(cluster, node)
     return await process_ids(cluster, node, process_names(cluster, node)[0])
