@@ -1,4 +1,4 @@
-"""A route: a way for clients in the lab to reach whichever node holds a role."""
+"""The ``Route`` interface. A route is a way for clients to reach whichever node currently has a given role."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.systems.base import OutageModel, RouteView
 
 
 class Route(Protocol):
-    """A kind of route. Stateless."""
+    """A kind of route, such as libpq or HAProxy. Implementations are stateless."""
 
     @property
     def kind(self) -> str:
@@ -21,16 +21,16 @@ class Route(Protocol):
 
     @property
     def services(self) -> tuple[str, ...]:
-        """The kinds of proxy that it needs, in the order in which they start."""
+        """The kinds of proxy service that the route needs, in startup order."""
         ...
 
     @property
     def prepared(self) -> bool:
-        """Whether it supports prepared statements."""
+        """Whether the route supports prepared statements."""
         ...
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role, or () if the cluster lacks its proxies."""
+        """Return a view of the route for each role, or () if the cluster lacks the route's proxies."""
         ...
 
 
@@ -39,7 +39,7 @@ class DelaysClients(Protocol):
     """A route that may take a while to follow a new primary."""
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return how much the route's settings add to an outage, or None if the manager's own margin covers that."""
+        """Return the downtime that the route's settings add, or None if the cluster's timing model covers it."""
         ...
 
 

@@ -18,7 +18,7 @@ QUERY_BYTES_MAX: Final = 4096
 
 
 def answer(query: bytes, addresses: Mapping[str, str]) -> bytes:
-    """Return the reply to a query, with a time to live of 0. Raises dns.exception.DNSException for a malformed one."""
+    """Return the reply to a DNS query, with a TTL of 0. Raises dns.exception.DNSException if the query is malformed."""
     asked = message.from_wire(query)
     reply = message.make_response(asked, recursion_available=True)
     reply.flags |= flags.AA
@@ -32,7 +32,7 @@ def answer(query: bytes, addresses: Mapping[str, str]) -> bytes:
 
 
 def main() -> None:
-    """Answer over UDP until killed."""
+    """Answer DNS queries over UDP until killed."""
     addresses = dict(word.lower().split("=") for word in sys.argv[2:])
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.bind((sys.argv[1], PORT))

@@ -16,7 +16,7 @@ START_TIMEOUT_S: Final = 20.0
 LOOK_TIMEOUT_S: Final = 2.0
 LOG: Final = "log/dns.log"
 _LISTENING: Final = ":0035 "
-"""Port 53 as /proc/net/udp writes it."""
+"""Port 53 as it appears in /proc/net/udp, in hexadecimal."""
 
 
 class DnsService(Service):
@@ -29,7 +29,7 @@ class DnsService(Service):
     logs: Mapping[str, str] = {DNS: LOG}
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Return why no member would use the name server, or None if the members do use it."""
+        """Return a reason if the members connect by IP address and so would not use the name server, else None."""
         return (
             "cluster members connect by IP address; use --set hostnames=dns"
             if spec.hostnames == "off"
@@ -51,7 +51,7 @@ class DnsService(Service):
         await wait_for(unmet, START_TIMEOUT_S, f"{service.name} to listen")
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether it listens."""
+        """Return whether the name server is listening on UDP port 53."""
         look = Program("cat", ["cat", "/proc/net/udp"], LOG)
         return (
             _LISTENING in (await cluster.lab.hosts[service.name].run(look, timeout_s=LOOK_TIMEOUT_S)).stdout

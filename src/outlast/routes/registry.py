@@ -1,4 +1,4 @@
-"""The routes that plugins offer, and those that a cluster has."""
+"""The registry of routes that plugins offer, and functions that find the routes of a cluster."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def routes(cluster: Cluster) -> tuple[RouteView, ...]:
 
 
 def route(cluster: Cluster, kind: str, role: Role) -> RouteView:
-    """Return the route of a kind to a role. Raises UnavailableError when this cluster lacks it."""
+    """Return the cluster's route of this kind to a role. Raises UnavailableError if there is no such route."""
     views = routes(cluster)
     for view in views:
         if view.name == f"{kind}-{role}":
@@ -126,7 +126,7 @@ def check_route(cluster: Cluster, kind: str) -> None:
 
 
 def outage_model(cluster: Cluster, kind: str) -> OutageModel:
-    """Return the downtime that the manager's settings and the route's settings allow together."""
+    """Return the cluster's downtime model, extended by any delay that this kind of route adds."""
     model = cluster.model
     taken: object = ROUTES.get(kind)
     delay = taken.delay(cluster.spec) if isinstance(taken, DelaysClients) else None
