@@ -35,11 +35,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "restore": ("restore", "restore orders --json"),
     "assess": (
         "assess patroni.yml haproxy.cfg --rto 30s --html assessment.html",
-        "assess . --review-only",
-        "assess --compose compose.yml --rto 45s",
-        "assess cluster.yaml --kubernetes kind-test --rto 2m",
-        "assess staging --in-place --rto 45s",
-        "assess --setup './manage.py migrate' -- ./manage.py worker",
+        "assess cluster.yaml --set sync=strict --set watchdog=on --budget 20m",
     ),
     "drill": (
         "drill primary-power-off --profile fast",
