@@ -2,9 +2,9 @@
 
     preset or file ─▶ document ─▶ with --set ─▶ validated ─▶ ClusterSpec, DrillSpec
 
-``loader`` is the entry point. ``document`` parses text and remembers lines, ``overrides`` applies ``--set``, and
-``validate`` returns a model or one ConfigError with file, key and line. ``cluster`` and ``drill`` are the models.
-Plugins extend them through ``sections``, ``traits`` and ``choices``.
+``loader`` is the entry point. ``document`` parses text and records line numbers, ``overrides`` applies ``--set``,
+and ``validate`` returns a model or raises a ConfigError with file, key and line. ``cluster`` and ``drill`` define
+the models. Plugins extend the models through ``sections``, ``traits`` and ``choices``.
 
 Each name is imported on first use (PEP 562), because a command that only reads a lab needs neither YAML nor drills.
 ``__init__.pyi`` lists the same names for type checkers.

@@ -1,4 +1,4 @@
-"""The cluster key ``data``: the user's own files, which a new lab loads."""
+"""Handles the cluster setting ``data``, which lists the user's files to load into the database of a new lab."""
 
 from __future__ import annotations
 

@@ -15,17 +15,17 @@ _TEST_EQUIPMENT: Final = (
     *("name", "ports", "ports_if_free", "disks", "wal_disks", "clocks", "runtime", "network"),
     *("dataset", "dataset_rows", "sample_rows", "data", "extensions", "differences", "accept_differences"),
 )
-"""Keys that only prepare a lab for a test. Changing one does not count as a difference from the imported files."""
+"""Settings that only prepare a lab for a test. Changes to them are not reported as differences from production."""
 
 
 def with_replacements(imported: ClusterSpec, changed: ClusterSpec, source: str) -> ClusterSpec:
     """Return the changed cluster, with a difference recorded for each imported setting that was replaced.
 
     Args:
-        imported: The cluster as the user specified it. If it has no differences, it was not imported, and
-            ``changed`` is returned as it is.
+        imported: The cluster as the user specified it. A cluster whose ``differences`` is empty was not imported,
+            and ``changed`` is then returned unmodified.
         changed: The cluster that will run.
-        source: What changed it, such as "the drill".
+        source: The origin of the changes, such as "the drill".
     """
     if not imported.differences:
         return changed

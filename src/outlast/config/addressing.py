@@ -12,7 +12,7 @@ from outlast.config.document import did_you_mean
 from outlast.config.fields import problem
 from outlast.config.formats.base import Path
 
-_FIRST = 11  # so that the first node of 172.28.0.0/24 is 172.28.0.11
+_FIRST = 11  # the offset in the subnet of the first assigned address, such as 172.28.0.11
 _PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")
 
 

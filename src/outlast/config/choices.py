@@ -16,18 +16,27 @@ from outlast.config.traits import offered
 from outlast.registry import Registry
 
 OFFLINE: Final = "offline"
-"""The validation context of a stored document that will not be run. It may name parts that are not installed."""
+"""The pydantic validation context for a stored document that is only read, not run.
+
+In this context, a setting may name a system, route or service whose plugin is not installed.
+"""
 
 
 class _StoredName(str):
-    """A name from an offline document. It stays valid when ``dataclasses.replace`` validates its model again."""
+    """Marks a name that was accepted in the ``OFFLINE`` context although it is not registered.
+
+    ``dataclasses.replace`` validates a model again without that context, and this type keeps the name valid.
+    """
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class OneOf:
-    """A pydantic annotation that accepts the names a function yields. It stops reading at the first match."""
+    """A pydantic annotation that accepts only the strings that ``names`` yields.
+
+    Validation stops iterating at the first match, so that later names need not be looked up.
+    """
 
     names: Callable[[], Iterable[str]]
 

@@ -1,8 +1,9 @@
 """``ClusterSpec``: the frozen description of a cluster, which a system deploys.
 
-A spec is what the user wrote, validated and completed: every member has a name, a role and an address. Names,
-addresses and published ports are unique, there is one primary, and the DCS can have a majority. What depends on the
-system comes from its traits (``traits.py``), and the keys of plugins are sections (``sections.py``).
+A spec is the user's configuration, validated and with defaults filled in: every member has a name and an address,
+and every node has a role. Exactly one node is the primary. If Outlast assigns the addresses, then names, addresses
+and published ports are unique. System-specific rules come from the system's traits (``traits.py``). Settings that
+plugins add are called sections (``sections.py``).
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ NODES_MAX = 32
 DCS_MAX = 7
 DATASET_ROWS_MAX = 100_000_000
 
-_NODES_DEFAULT: Any = 3  # as in a file; the field's validator turns the count into nodes
+_NODES_DEFAULT: Any = 3  # a count, as in a cluster file; the field's validator expands it to nodes
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
 
@@ -69,8 +70,13 @@ _GROUPS = ("nodes", "dcs", "services")
 class NodeSpec:
     """A member of the cluster or of its DCS, on its own host.
 
-    ``address`` is always set in a ClusterSpec. ``role`` is the initial role. ``port`` is published on 127.0.0.1; None
-    selects a free one. A higher ``priority`` is promoted first; None uses the system's default.
+    Attributes:
+        name: The member's name, which is also the name of its host.
+        address: The member's IPv4 address, or "" to have one assigned.
+        role: The member's initial role.
+        port: The port on 127.0.0.1 at which the member is published, or None for any free port.
+        priority: The failover priority; higher values are promoted first. None uses the system's default.
+        tags: Per-node options for the cluster manager, such as Patroni's tags.
     """
 
     name: Name
@@ -144,7 +150,7 @@ def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
 
 
 def _has_user_hosts(system: str) -> bool:
-    """Return whether the user decides the addresses, and which programs share a host."""
+    """Return whether the user, not Outlast, decides the addresses and which programs share a host."""
     return is_adopted(system) or traits_of(system).runs_user_files
 
 
@@ -162,8 +168,9 @@ def _services(value: object, info: ValidationInfo) -> object:
 class ClusterSpec(Sectioned):
     """A validated cluster. Build one with outlast.config.load_cluster or from keyword arguments.
 
-    A plugin's section is a keyword argument like any other; ``ClusterSection.of`` returns it with its type.
-    Raises pydantic.ValidationError, which the loader turns into ConfigError. O(members) time.
+    A plugin's section is passed as an ordinary keyword argument, and ``ClusterSection.of`` returns its typed value.
+    Invalid input raises pydantic.ValidationError, which the loader converts to ConfigError. Validation takes
+    O(members) time.
     """
 
     name: Name = Field(default="lab", description="name of the lab")
@@ -391,7 +398,7 @@ class ClusterSpec(Sectioned):
         return next(node for node in self.nodes if node.role == "primary")
 
     def spare_addresses(self) -> Iterator[str]:
-        """Yield the subnet's unused addresses in a fixed order. They are for clients, proxies and added nodes."""
+        """Yield the subnet's unused addresses in a fixed order, for use by clients, proxies and added nodes."""
         return spare_addresses(self.subnet, self.members(), self.virtual_address())
 
     def virtual_address(self) -> str | None:
@@ -416,7 +423,7 @@ def without_node(spec: ClusterSpec, name: str, primary: str) -> ClusterSpec:
     """Return the cluster without the named node and its ports. A zone that becomes empty is removed with its links.
 
     Args:
-        primary: The node that becomes the initial primary if the removed node had that role.
+        primary: The node that becomes the initial primary if the removed node was the initial primary.
     """
     left = tuple(node for node in spec.nodes if node.name != name)
     if all(node.role != "primary" for node in left):

@@ -1,7 +1,7 @@
 """Parses a configuration file into a ``Document``: plain values, with the location of each.
 
-YAML 1.2, JSON and TOML are supported. Size and nesting are limited, so that no input is expensive to parse or
-raises anything but ConfigError.
+YAML 1.2, JSON and TOML are supported. Size and nesting are limited, so that parsing is always cheap and bad input
+always raises ConfigError.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ from outlast.errors import ConfigError
 from outlast.text_encoding import SAVE_AS_UTF8
 
 BYTES_MAX = 256 * 1024
-"""The maximum size of a document. Real ones have a few KB, and the YAML parser takes seconds above this size."""
+"""The maximum size of a document, in bytes.
+
+Real documents have a few KB, and the YAML parser takes seconds for one that exceeds this limit.
+"""
 
 Parser = Callable[[str], tuple[object, Lines]]
 _BY_SUFFIX = {".yaml": "yaml", ".yml": "yaml", ".json": "json", ".toml": "toml"}
@@ -53,7 +56,8 @@ class Document:
     """A parsed mapping of settings, with their locations.
 
     Attributes:
-        places: The location of each path. A path that is not listed has its parent's location.
+        data: The settings, as JSON values.
+        places: The file and line of each key path. A path that is not listed has its parent's location.
     """
 
     data: Mapping[str, JsonValue]
@@ -68,7 +72,7 @@ class Document:
     def error(self, message: str, path: Path = (), *, hint: str | None = None) -> ConfigError:
         """Return a ConfigError for the value at a path, with the file, the dotted key and the line.
 
-        If the value contains an unrendered template placeholder, the error reports that instead.
+        If the value contains an unrendered template placeholder, the error reports the placeholder instead.
         """
         place = self.place(path)
         if placeholder := placeholder_in(self._value(path)):
@@ -112,7 +116,7 @@ def dotted(path: Path) -> str:
 
 
 def did_you_mean(word: str, known: Collection[str]) -> str | None:
-    """Return a hint that suggests the closest known word, or lists all of them if none is close.
+    """Return a hint that suggests the closest known word, or lists all known words if none is close.
 
     The result is None if ``known`` is empty.
     """
@@ -136,7 +140,7 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
 
     Args:
         file: The file's name, for errors.
-        parser: The parser to use. By default, it is chosen by ``suffix``, or else by the text itself.
+        parser: The parser to use. By default, the format is detected from ``suffix``, or else from the text.
     """
     lines: Lines = {}
     try:
@@ -144,8 +148,8 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     except ReadError as error:
         raise syntax_error(error, text, file) from error
     try:
-        # Another program's file may have undecodable bytes in a string value, because a block of text can hold
-        # an embedded script or configuration with its own comments.
+        # An explicit `parser` means that the file belongs to another program. Allow undecodable bytes in its
+        # strings, because a string can embed a script or a configuration file with comments in any encoding.
         plain = _Plain(lines, allow_undecoded=parser is not None).value(value, ())
     except ReadError as error:
         raise ConfigError(error.message, file=file, line=error.line) from error
@@ -283,7 +287,7 @@ class _Plain:
 def _put(
     document: Document, current: JsonValue, path: Path, depth: int, value: JsonValue, place: Place
 ) -> JsonValue:
-    """Return a copy of current in which path[depth:] holds value."""
+    """Return a copy of ``current`` with ``value`` stored at ``path[depth:]``."""
     if depth == len(path):
         return value
     part = path[depth]

@@ -50,7 +50,7 @@ from outlast.units import parse_duration_s
 
 WATCHDOG_LEADER = "watchdog-leader"
 WATCHDOG_STANDBY = "watchdog-standby"
-"""These two targets select a balancer whose watchdog state has the same name."""
+"""The targets that select the Pgpool-II instance whose watchdog state is leader or standby, respectively."""
 
 SYMBOLIC_TARGETS = (
     "primary",
@@ -69,7 +69,7 @@ SYMBOLIC_TARGETS = (
     ENTRY_HOST,
     "client",
 )
-"""Targets that select hosts by their role at the time of the step. Other targets name a node, a zone or a link."""
+"""Targets that select hosts by their role when the step runs. Any other target names a member, a zone or a link."""
 
 Action = Literal["switchover", "failover", "restart", "backup", "mistake", "command"]
 Level = Literal["read-committed", "repeatable-read", "serializable"]
@@ -78,7 +78,7 @@ CLIENTS_MAX = 1000
 EVERY_S_MIN = 0.1
 ENTRIES_MAX = 1000
 OCCURRENCES_MAX = 10_000
-"""How often one entry may repeat within a drill."""
+"""The maximum number of times that one timeline entry may repeat within a drill."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -100,7 +100,7 @@ class ClientsSpec:
     states_pinned: Annotated[SkipJsonSchema[bool], Field(exclude=True)] = dataclasses.field(
         default=False, init=False, compare=False, repr=False
     )
-    """Whether ``pinned`` was set explicitly. If it was not, the cluster may decide to pin sessions."""
+    """Whether the user set ``pinned`` explicitly. Otherwise, the cluster may add pinned clients by itself."""
 
     @model_validator(mode="wrap")
     @classmethod
@@ -190,7 +190,7 @@ def _action(value: object) -> object:
 
 
 class _Unstated(StrEnum):
-    """The default of ``heal``. It equals ``end``, but a plan can tell that nobody chose it."""
+    """The default value of ``heal``. It equals ``"end"``, but its type distinguishes it from an explicit ``end``."""
 
     END = "end"
 
@@ -218,10 +218,11 @@ def _heal(value: object) -> str | float:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class TimelineEntry:
-    """One step of a drill: either a fault or an action, which validates its own ``params``.
+    """One step of a drill: either a fault or an action. The fault or action validates ``params`` itself.
 
-    It starts ``at_s`` seconds into the workload, and repeats every ``every_s``. ``on`` is a comma-separated list of
-    targets or node names. ``heal`` is ``after_failover``, ``end``, ``never``, or seconds after the injection.
+    The step starts ``at_s`` seconds into the workload and, if ``every_s`` is set, repeats at that interval. ``on``
+    is a comma-separated list of symbolic targets or node names. ``heal`` determines when a fault is undone:
+    ``after_failover``, ``end``, ``never``, or a number of seconds after the injection.
     """
 
     at_s: DurationS = Field(validation_alias="at", serialization_alias="at")
@@ -277,7 +278,7 @@ def _needs(value: object, info: ValidationInfo) -> object:
         if info.context != OFFLINE and not ClusterSpec.has_setting(key):
             hint = did_you_mean(key, ClusterSpec.all_settings())
             raise problem(f"unknown cluster setting {key!r}", key, hint=hint)
-    # A system's name is also a preset.
+    # Fall back to `system`, because every system's name is also accepted as a preset name.
     return {"preset": value.get("preset") or value.get("system"), "settings": settings}
 
 
@@ -393,7 +394,10 @@ class DrillSpec:
     shipped_keys: Annotated[SkipJsonSchema[frozenset[str]], Field(exclude=True)] = dataclasses.field(
         default=frozenset(), init=False, compare=False, repr=False
     )
-    """The dotted keys whose values come from a built-in drill. A cluster may adapt only these."""
+    """The dotted keys whose values come from a built-in drill, not from the user.
+
+    Only these values may be adjusted automatically to suit the cluster under test.
+    """
 
     def __post_init__(self) -> None:
         if self.duration_s <= 0:

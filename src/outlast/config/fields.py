@@ -1,8 +1,8 @@
 """The types of setting values, each with a validator whose error messages are written for the user.
 
 A validator takes the raw input and returns the value, or raises a ValueError that states what is accepted.
-Other spellings of a value are accepted (``"5"``, ``yes``), but values of another type are not (``1`` for a
-switch).
+Alternative spellings are accepted, such as ``"5"`` for 5 and ``yes`` for on. Values of the wrong type are rejected,
+such as ``1`` for an on/off setting.
 """
 
 from __future__ import annotations
@@ -214,7 +214,7 @@ PortOrFree = Annotated[int, PlainValidator(whole(0, 65535))]
 ParameterName = Annotated[str, PlainValidator(_parameter_name)]
 Parameter = Annotated[str | int | float | bool, PlainValidator(_parameter)]
 ProgramSettings = Mapping[ParameterName, Parameter]
-"""The type of a section that holds a program's own settings by name."""
+"""The type of a cluster setting that passes parameters to a program: a mapping from parameter name to value."""
 
 
 def _off_and_on(value: object) -> object:
@@ -225,4 +225,7 @@ def _off_and_on(value: object) -> object:
 
 
 OffAndOn = BeforeValidator(_off_and_on)
-"""A validator for choices that include off and on. It maps true, false, yes and no to those, and ignores case."""
+"""A validator for choices that include "off" and "on".
+
+It maps true and yes to "on", maps false and no to "off", and converts other strings to lower case.
+"""

@@ -1,4 +1,4 @@
-"""Reads the limits in a drill's ``checks``. Each is declared with its check: see ``checkers.definition``."""
+"""Parses the limits in a drill's ``checks``. Each limit is defined next to its check; see ``checkers.definition``."""
 
 from __future__ import annotations
 

@@ -37,10 +37,10 @@ DRILLS: Registry[FilePath] = Registry("drills", FilePath)
 FORMATS: Registry[Callable[[Document], Sequence[ClusterSpec]]] = Registry("cluster_formats")
 """Readers of other file formats that describe clusters, by the top-level key that identifies the format."""
 _PRESET = "preset "
-"""The prefix of ``Place.file`` for values that come from a preset."""
+"""The prefix of the source label (``Place.file``) that marks a value as coming from a preset."""
 
 NEEDS_PLACE = "the drill's cluster"
-"""The ``Place.file`` of the cluster settings that a drill requires."""
+"""The source label (``Place.file``) that errors show for cluster settings that come from a drill."""
 
 _SUFFIXES = (".yaml", ".yml", ".json", ".toml")
 
@@ -87,7 +87,7 @@ def load_clusters(
 
 
 def _is_managers_file(source: str | FilePath) -> bool:
-    """Return whether a file is a cluster manager's own configuration."""
+    """Return whether a file is a cluster manager's configuration, such as patroni.yml, and not a cluster file."""
     from outlast.config.importers.base import Source  # imported lazily: most commands need no importer
     from outlast.config.importers.registry import importer_of
 
@@ -158,7 +158,7 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
 def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
     """Return whether a cluster that runs the user's own files already meets a drill's requirement.
 
-    Every host of such a cluster has a disk.
+    Such a cluster always meets a ``disks`` requirement, because each of its hosts has a disk.
     """
     counts = {"nodes": len(spec.nodes), "dcs": len(spec.dcs)}
     return spec.traits.runs_user_files and (key == "disks" or (key, value) in counts.items())
@@ -235,12 +235,15 @@ def drill_suites() -> dict[str, tuple[str, ...]]:
 
 
 def _is_bare_system(source: str | FilePath) -> bool:
-    """Return whether a name that is not a preset refers to a system. A file with that name takes precedence."""
+    """Return whether ``source`` is the name of a registered system, and no file with that name exists."""
     return isinstance(source, str) and not _is_file(FilePath(source)) and source in Registry("systems")
 
 
 def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) -> Document:
-    """Return the shipped document with that name, or else the document in the file at that path."""
+    """Return the built-in preset or drill named ``source``, or else the document at the path ``source``.
+
+    In place of a preset, ``source`` may also be a system's name or a directory of configuration files.
+    """
     if isinstance(source, str) and source in shipped:
         return parse_document(read_text(shipped[source]), file=f"{kind} {source}", suffix=".yaml")
     path = FilePath(source)
@@ -264,7 +267,7 @@ def _is_file(path: FilePath) -> bool:
 
 
 def _named(document: Document, source: str | FilePath) -> Document:
-    """If the document has no ``name``, derive one from the name of its source."""
+    """Return the document with ``name`` filled in from the file name of ``source``, unless it already has a name."""
     if document.data.get("name") is not None:
         return document
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", FilePath(source).stem)[:63].strip("-_")
@@ -308,7 +311,11 @@ def _fitted(preset: Document, changed: Document) -> Document:
 
 
 def _zones(preset: ClusterSpec, spec: ClusterSpec) -> dict[str, list[str]]:
-    """Spread each kind of member over the zones in which the preset has that kind."""
+    """Assign the members of ``spec`` to the zones of ``preset``, and return the member names by zone.
+
+    Nodes, DCS members and services are each distributed round-robin over the zones in which the preset has that
+    kind of member. If all the preset's members of a kind still exist, they keep their zones.
+    """
     zones: dict[str, list[str]] = {zone: [] for zone in preset.zones}
     zone_of = {name: zone for zone, names in preset.zones.items() for name in names}
     for group in _GROUPS:

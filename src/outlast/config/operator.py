@@ -51,7 +51,7 @@ OperatorSwitches = Annotated[
         | dict[OperatorActionName, bool | Literal["on", "off"]],
     ),
 ]
-"""Whether each action is on, by name. An action that is not named is on."""
+"""Whether each operator action is enabled, by action name. An action that is not listed is enabled."""
 
 
 def turned_off(switches: Mapping[str, object]) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""``--set key=value``: one key of a cluster or a drill, set from the command line."""
+"""Parses and applies ``--set key=value``, which overrides one setting of a cluster or a drill."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Makes the sections of plugins behave like fields of ``ClusterSpec``.
+"""Makes sections (the cluster settings that plugins add) behave like fields of ``ClusterSpec``.
 
 All sections are stored in one field, so that the class can be defined without reading entry points. In keyword
 arguments, documents and the JSON schema, each section is a top-level key like any other.
@@ -78,12 +78,12 @@ class Sectioned:
 
     @classmethod
     def has_setting(cls, key: str) -> bool:
-        """Return whether a file may have this top-level key."""
+        """Return whether ``key`` is a valid top-level key in a cluster file."""
         return key != SECTIONS_FIELD and (key in cls.__pydantic_fields__ or key in SECTIONS)
 
     @classmethod
     def all_settings(cls) -> dict[str, FieldInfo]:
-        """Return every top-level key of a file. Imports the sections of all plugins."""
+        """Return the field of every top-level key of a cluster file. This imports the sections of all plugins."""
         return in_order(cls.__pydantic_fields__, {key: section.field for key, section in SECTIONS.items()})
 
     @model_validator(mode="before")

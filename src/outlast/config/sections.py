@@ -1,8 +1,8 @@
-"""The keys of a cluster file that belong to plugins.
+"""Sections: the top-level keys of a cluster file that plugins define.
 
-A plugin lists each as ``Plugin(sections={KEY: ".section:SECTION"})``. The key then works like any other: in files,
-presets, ``--set``, a drill's ``cluster``, ``outlast ls settings`` and stored runs. The module that declares it must
-not import a database driver or the code that runs the cluster::
+A plugin registers a section with ``Plugin(sections={KEY: ".section:SECTION"})``. The key then works like a built-in
+key: in files, presets, ``--set``, a drill's ``cluster``, ``outlast ls settings`` and stored runs. The module that
+declares the section must not import a database driver or the code that runs the cluster::
 
     @settings_class
     class StoreSettings:
@@ -34,7 +34,7 @@ class HasSections(Protocol):
 
     @property
     def sections(self) -> Mapping[str, object]:
-        """The values of its sections by key."""
+        """The values of the cluster's sections, by key."""
         ...
 
 
@@ -42,7 +42,7 @@ ValueT = TypeVar("ValueT")
 SpecT = TypeVar("SpecT", bound=HasSections)
 
 SECTIONS_FIELD: Final = "sections"
-"""The field of ``ClusterSpec`` that holds all sections. It is not a key of a file."""
+"""The name of the ``ClusterSpec`` field that holds all sections. It is not a valid key in a cluster file."""
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(Field,))
@@ -55,21 +55,23 @@ def settings_class(kind: type[ValueT]) -> type[ValueT]:
 class ClusterSection(Generic[ValueT]):
     """A top-level key of a cluster file, with the type of its value.
 
-    If its plugin has systems, a cluster that runs another system and sets the section is refused.
+    If the plugin that defines the section also provides systems, only clusters of those systems may set the
+    section, unless ``is_shared`` is true.
 
     Attributes:
-        key: The key in the file. The plugin lists the section under the same name. It must not be one of
-            Outlast's own keys of a cluster or a drill.
-        default: Returns the value for a file that leaves the key out. Usually a class made by ``settings_class``.
-        description: One line for ``outlast ls settings``.
-        annotation: The type that pydantic validates the value with, if that is not ``default`` itself.
-        is_shared: Whether clusters of any system may set it, although its plugin has systems.
-        needs_servers: Whether a cluster without PostgreSQL servers that sets it is refused.
-        check: Takes a ``ClusterSpec`` that is being validated, and raises ``fields.problem`` if the value does not fit.
-        refusal: ``"module:function"``, imported before a cluster is run. The function takes the spec and returns why
-            it cannot run, or None. It may ask installed programs.
-        shorthand: If the value may be text instead of a mapping, the key of the mapping that the text stands for.
-        before: The key of ``ClusterSpec`` that it precedes in listings and stored documents.
+        key: The key in the file, and the name under which the plugin registers the section. It must differ from all
+            built-in cluster and drill keys.
+        default: A factory for the default value. Usually a class decorated with ``settings_class``.
+        description: A one-line description for ``outlast ls settings``.
+        annotation: The type that pydantic validates the value against, or None if ``default`` is that type.
+        is_shared: Whether a cluster of any system may set the section.
+        needs_servers: Whether only clusters with PostgreSQL servers may set the section.
+        check: An extra validator. It receives the ``ClusterSpec``, and raises ``fields.problem`` if the section's
+            value conflicts with the rest of the spec.
+        refusal: The ``"module:function"`` name of a check that is imported and called before a cluster starts. The
+            function takes the spec and returns why the cluster cannot run, or None. It may run installed programs.
+        shorthand: A key of the section's mapping. If set, the string ``VALUE`` is short for ``{shorthand: VALUE}``.
+        before: The ``ClusterSpec`` key that the section precedes in listings and stored documents.
     """
 
     key: str
@@ -123,7 +125,7 @@ class ClusterSection(Generic[ValueT]):
         )
 
     def changed(self, value: ValueT) -> JsonValue:
-        """Return a value as JSON, without the entries that equal the default's."""
+        """Return a value as JSON, omitting the entries that have their default values."""
         own, usual = self.to_json(value), self.to_json(self.default())
         if isinstance(own, dict) and isinstance(usual, dict):
             return {key: inner for key, inner in own.items() if key not in usual or inner != usual[key]}
@@ -135,7 +137,11 @@ class ClusterSection(Generic[ValueT]):
 
 
 class _SectionRegistry(Registry[ClusterSection[Any]]):
-    """Rejects a section that is registered under a name other than its key, as its value would never be read."""
+    """The registry of sections.
+
+    It rejects a section that is registered under a name other than its key, because the section's value would never
+    be read.
+    """
 
     def __getitem__(self, name: str) -> ClusterSection[Any]:
         section = super().__getitem__(name)
@@ -150,17 +156,21 @@ SECTIONS: Final = _SectionRegistry("sections")
 
 
 class SectionValues(dict[str, object]):
-    """A cluster's validated sections by key: the built-in ones, those of its system, and any others that it sets."""
+    """A cluster's validated sections, by key.
+
+    It holds the built-in sections, the sections of the cluster's system, and any others that the user set.
+    """
 
 
 def validated_sections(
     known: Mapping[str, object], stated: Mapping[str, object], system: str
 ) -> SectionValues:
-    """Return the sections of a cluster of this system. Raises pydantic.ValidationError.
+    """Validate a cluster's sections, and add defaults for the missing ones. Raises pydantic.ValidationError.
 
     Args:
-        known: Values that were validated before.
-        stated: Values as a user wrote them. They replace known ones.
+        known: Section values that are already validated.
+        stated: Raw section values from the user. They override the values in ``known``.
+        system: The name of the cluster's system, which determines the sections that get defaults.
     """
     values = {**known, **{key: SECTIONS[key].validate(value) for key, value in stated.items()}}
     owner = Registry("systems").plugin_of(system)
@@ -170,7 +180,7 @@ def validated_sections(
 
 
 def in_order(fields: Mapping[str, ValueT], sections: Mapping[str, ValueT]) -> dict[str, ValueT]:
-    """Merge a mapping keyed by ``ClusterSpec`` field with one keyed by section, in the key order of a cluster file."""
+    """Merge per-field values and per-section values into one mapping, in the key order of a cluster file."""
     places = {
         key: SECTIONS[key].before if SECTIONS[key].before in fields else SECTIONS_FIELD for key in sections
     }

@@ -11,13 +11,14 @@ from outlast.config.cluster import ClusterSpec
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-_PORT = {"__all__": {"port"}}  # omitted, so that `ports` is the only source and ports={} clears them all
+# Omit each member's `port`, so that overriding `ports` replaces all fixed ports.
+_PORT = {"__all__": {"port"}}
 
 
 def to_document(spec: DataclassInstance) -> dict[str, JsonValue]:
     """Return a spec as JSON values that load to an equal spec.
 
-    Defaults are written out, so that a run stored today repeats the same after a default has changed.
+    Default values are included, so that a stored run repeats identically after a default has changed.
     """
     exclude = {"nodes": _PORT, "dcs": _PORT, "services": _PORT} if isinstance(spec, ClusterSpec) else None
     document: dict[str, JsonValue] = TypeAdapter(type(spec)).dump_python(

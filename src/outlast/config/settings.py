@@ -61,7 +61,7 @@ def _is_taken(section: str) -> bool:
 def scope_of(key: str) -> Literal["cluster", "drill"] | None:
     """Return whether a dotted key belongs to the cluster or the drill, by its first part, or None if it is unknown.
 
-    Both have a ``name``. It is treated as the cluster's, because a drill is named after its file.
+    ``name`` exists in both. It is treated as the cluster's name, because a drill is named after its file.
     """
     first = key.partition(".")[0]
     if first != "name" and first in settings_of(

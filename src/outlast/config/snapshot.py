@@ -1,4 +1,4 @@
-"""Reads configuration files from memory, so that a changed copy can be read in place of the user's file."""
+"""An in-memory cache of configuration files, so that a modified copy can be read in place of the user's file."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Final
 
 @dataclass(slots=True)
 class FileSnapshot:
-    """The files that ``read_text`` has read.
+    """An in-memory copy of the files that ``read_text`` has read.
 
     Attributes:
         contents: The content of each file, by its real path.
@@ -40,7 +40,7 @@ class FileSnapshot:
         return self.contents.get(os.path.realpath(file))
 
     def replaced(self, contents: Mapping[str, bytes]) -> FileSnapshot:
-        """Return a copy in which some files have other contents."""
+        """Return a copy of the snapshot in which the given files have the given contents."""
         changed = {os.path.realpath(file): content for file, content in contents.items()}
         return FileSnapshot(self.contents | changed, dict(self.names))
 

@@ -34,7 +34,7 @@ def stored_cluster(document: Mapping[str, JsonValue], file: str) -> ClusterSpec:
 
 
 def stored_nodes(document: Mapping[str, JsonValue], file: str) -> tuple[NodeSpec, ...]:
-    """Return the nodes of a stored cluster, whose system need not be installed. Raises ConfigError naming file."""
+    """Return the nodes of a stored cluster, even if its system is not installed. Raises ConfigError."""
     nodes = parse_document(json.dumps({"nodes": document.get("nodes")}), file=file, suffix=".json")
     return validate(_StoredNodes, nodes).nodes
 
@@ -58,7 +58,7 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
 
 
 def _as_written(document: dict[str, Any]) -> ClusterSpec:
-    """Build a cluster, without validation, from a complete document of this version.
+    """Build a cluster spec, without validation, from a complete document that this version of Outlast wrote.
 
     Any other document raises one of the errors that ``read_stored_cluster`` suppresses.
     """

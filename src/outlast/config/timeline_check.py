@@ -1,6 +1,6 @@
-"""Refuses keys of a timeline that a run would ignore.
+"""Rejects ``heal`` and ``until`` settings of a drill that would have no effect.
 
-This applies to what is about to run. Stored drills are not checked, so that every stored run still opens.
+Only drills that are about to run are checked, so that every stored run can still be opened.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
             )
         if not _heals_late(entry, drill):
             continue
-        # A duration from the command line is a request to cut the file's timeline short.
+        # Accept a late heal from the drill file if `duration` was overridden: the user wants to cut the run short.
         if ends_where == document.place(()).file or document.place(path).file != document.place(()).file:
             raise document.error(
                 f"the fault would be healed at {entry.at_s + float(entry.heal):g} s, after the drill ends at "
@@ -46,7 +46,7 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
 def with_late_heals_at_end(drill: DrillSpec) -> DrillSpec:
     """Return the drill with ``heal: end`` for each fault that would be healed after the drill ends.
 
-    A drill that was shortened on the command line needs this to be valid as a file.
+    A drill that was shortened on the command line would otherwise be rejected when it is saved and run as a file.
     """
     timeline = (
         replace(entry, heal="end") if _heals_late(entry, drill) else entry for entry in drill.timeline

@@ -1,7 +1,8 @@
-"""What a system declares about its clusters, so that a cluster file can be completed and checked.
+"""Traits: the facts that a system declares, so that a cluster file can be given defaults and validated.
 
-A plugin lists one ``SystemTraits`` for each of its systems, as ``Plugin(traits={NAME: ".traits:TRAITS"})``. Even the
-smallest commands import that module, so it must not import a database driver or the code that runs the cluster.
+A plugin registers one ``SystemTraits`` for each of its systems, as ``Plugin(traits={NAME: ".traits:TRAITS"})``.
+Even the fastest commands import the plugin's traits module, so that module must not import a database driver or the
+code that runs the cluster.
 """
 
 from __future__ import annotations
@@ -15,25 +16,29 @@ from outlast.registry import Registry
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SystemTraits:
-    """What must be known about a system before its code is imported. A system that lists none has these defaults.
+    """The properties of a system that must be available without importing the system's code.
+
+    A system that registers no traits gets the default values.
 
     Attributes:
-        title: Its name in messages, where that differs from the name in files.
-        node_prefix: Nodes without a name are called ``PREFIX-1``, ``PREFIX-2`` and so on.
-        has_servers: Whether its nodes are PostgreSQL servers.
-        dcs: The system that holds its leader lock, on the hosts in ``dcs``. None if it uses no DCS.
-        default_services: The kinds of service that a cluster gets if it lists none of that kind.
-        routes: The routes that it provides itself.
+        title: The system's name in messages, if it differs from the name in cluster files.
+        node_prefix: The prefix of generated node names, which are ``PREFIX-1``, ``PREFIX-2`` and so on.
+        has_servers: Whether the nodes are PostgreSQL servers.
+        dcs: The name of the system that serves as the DCS, such as "etcd", or None if no DCS is used.
+        default_services: The kinds of service that are added to a cluster that does not list them.
+        routes: The names of the routes that the system itself provides.
         builds: The programs for which ``bin`` may name the user's own build.
         has_shards: Whether ``shards`` may be more than 1.
         has_standby_clusters: Whether ``standby_cluster`` may be set.
-        has_hostnames: Whether its members can advertise host names instead of addresses.
-        adapts_sync: Whether its manager lowers the number of synchronous standbys to those that exist, also in a
-            quorum, unless it is strict.
-        virtual_address: Takes a ``ClusterSpec`` and returns the address that moves between its members, or None.
-        runs_user_files: Whether its programs read the user's own files. Those decide the settings and the addresses,
-            and a host may be both a node and a member of the DCS.
-        notable_log_phrases: Runs keep the log lines that contain one of these, besides warnings and errors.
+        has_hostnames: Whether the members can advertise host names instead of addresses.
+        adapts_sync: Whether the cluster manager reduces the required number of synchronous standbys when too few
+            exist. This includes quorum mode, but not strict mode.
+        virtual_address: A function that returns the virtual IP address of a ``ClusterSpec``, or None if the cluster
+            has no such address.
+        runs_user_files: Whether the lab runs the user's own configuration files. These files then determine the
+            settings and addresses, and a host may be both a node and a DCS member.
+        notable_log_phrases: Phrases that mark a log line as worth keeping with a run, in addition to warnings and
+            errors.
     """
 
     title: str = ""
@@ -56,7 +61,7 @@ TRAITS: Final[Registry[SystemTraits]] = Registry("traits", SystemTraits)
 
 
 def traits_of(system: str) -> SystemTraits:
-    """Return a system's traits, or the defaults if it lists none or is not installed."""
+    """Return a system's traits, or the defaults if the system registers no traits or is not installed."""
     return TRAITS.get(system) or SystemTraits()
 
 
@@ -68,9 +73,13 @@ def systems_with(has: Callable[[SystemTraits], object]) -> list[str]:
 
 
 def offered(kind: str | None, own: Callable[[SystemTraits], tuple[str, ...]]) -> Iterator[str]:
-    """Yield the names in the registry ``kind``, if it is given, and those that ``own`` finds in each system's traits.
+    """Yield the choices for a setting, from a registry and from the traits of all systems. Names may repeat.
 
-    Built-in names come first, so that a search for one of them reads no entry points. Names may repeat.
+    Built-in names come first, so that a search for a built-in name reads no entry points.
+
+    Args:
+        kind: The registry whose names are included, or None to use only the traits.
+        own: A function that extracts the names from one system's traits.
     """
     yield from Registry(kind).built_in_names() if kind else ()
     yield from (name for system in TRAITS.built_in_names() for name in own(TRAITS[system]))

@@ -22,7 +22,7 @@ class UntilConflict:
 
 
 def until_conflict(drill: DrillSpec) -> UntilConflict | None:
-    """Return the first key that keeps a drill with ``until: recovered`` from ending early; None if there is none."""
+    """Return the first setting that prevents an ``until: recovered`` drill from ending early, or None."""
     if drill.until != "recovered":
         return None
     remove = "remove until: recovered"
@@ -51,9 +51,10 @@ def until_conflict(drill: DrillSpec) -> UntilConflict | None:
 def with_overrides_first(document: Document, written: Document, overrides: Sequence[str]) -> Document:
     """Replace ``until: recovered`` with ``until: duration`` if the overrides call for the full duration.
 
-    The ``until`` in a file was chosen for that file's experiment. If an override changes the duration, the
-    timeline or the set of workloads, or changes the checks while one of them covers the entire run, the drill
-    runs for its full duration. An override of ``until`` itself always wins.
+    The ``until`` in a drill file suits only the experiment as it was written. The drill therefore runs for its full
+    duration if an override changes the duration, the timeline or the set of workloads. The same applies if an
+    override changes the checks and any check is measured over the entire run. An override of ``until`` itself
+    always takes precedence.
 
     Args:
         document: The drill with the overrides applied.
@@ -83,6 +84,6 @@ def _is_on_whole_run(limit: str) -> bool:
 
 
 def _names(document: Document, key: str) -> set[str]:
-    """Return the names under a key that holds a mapping or a single name."""
+    """Return the keys of the mapping at ``key``. A value that is not a mapping is treated as a single name."""
     value = document.data.get(key)
     return set(value) if isinstance(value, dict) else {str(value)}

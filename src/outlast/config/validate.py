@@ -30,11 +30,12 @@ def validate(kind: type[Model], document: Document, *, context: str | None = Non
     except ValidationError as error:
         faults = [_Fault(detail, kind) for detail in error.errors(include_url=False)]
         first = min(faults, key=lambda fault: document.place(fault.path).line or 0)
-        raise first.error(document) from None  # pydantic's error quotes the values
+        # Do not chain pydantic's error: it quotes the values, which may be secrets.
+        raise first.error(document) from None
 
 
 def settings_of(kind: type) -> dict[str, FieldInfo]:
-    """Return a model's fields by the key that is used in files."""
+    """Return a model's fields, keyed by their names in configuration files."""
     if issubclass(kind, Sectioned):
         return kind.all_settings()
     fields: dict[str, FieldInfo] = kind.__pydantic_fields__  # type: ignore[attr-defined]

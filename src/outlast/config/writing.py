@@ -33,7 +33,7 @@ _ORDER: Final = (
 
 
 def written(spec: ClusterSpec) -> str:
-    """Return the text of a cluster file that loads to an equal spec. Most settings at their default are omitted."""
+    """Return the text of a cluster file that loads to an equal spec. Most default values are omitted."""
     document = to_document(spec)
     count = len(spec.nodes)
     plainest = to_document(
@@ -61,7 +61,10 @@ def written(spec: ClusterSpec) -> str:
 
 
 def written_drill(drill: DrillSpec, cluster: ClusterSpec | None) -> str:
-    """Return the text of an equivalent drill file that embeds any cluster as a preset plus the differing settings."""
+    """Return the text of an equivalent drill file.
+
+    If ``cluster`` is given, it is embedded as the closest preset plus the settings that differ from that preset.
+    """
     drill = with_late_heals_at_end(drill)
     plainest = to_document(DrillSpec(name=drill.name))
     document = {
@@ -70,10 +73,11 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec | None) -> str:
         if key == "name" or (key != "cluster" and value != plainest[key])
     }
     for place, entry in enumerate(drill.timeline):
-        if not entry.states_heal:  # a stated "end" would not wait for the clients
+        # Omit the default: an explicit `heal: end` would not wait for the clients to recover.
+        if not entry.states_heal:
             del cast("Any", document)["timeline"][place]["heal"]
     for name, load in drill.workload.items():
-        if load.timeouts:  # a null would be omitted, which would restore the default timeout
+        if load.timeouts:  # write "none": a null would be omitted, which would restore the default timeout
             cast("Any", document)["workload"][name]["timeouts"] = {
                 key: value or NONE for key, value in load.timeouts.items()
             }
@@ -90,7 +94,8 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
             own = {
                 key: value for key, value in document.items() if key != "name" and value != preset.get(key)
             }
-            if "ports" in own:  # by default, only a preset's ports fall back to free ones
+            # Write `ports_if_free` too, because it defaults only to ports that a preset sets.
+            if "ports" in own:
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})
     return min(differing, key=len)
@@ -113,7 +118,7 @@ def _yaml_text(document: Mapping[str, JsonValue], with_empty_values: Container[s
 
 
 def _without_role(member: JsonValue) -> JsonValue:
-    """Remove ``role`` from a DCS member. It has that field only because it shares a model with PostgreSQL nodes."""
+    """Remove ``role`` from a DCS member, which has the field only because it shares ``NodeSpec`` with the nodes."""
     return (
         {key: value for key, value in member.items() if key != "role"} if isinstance(member, dict) else member
     )

@@ -17,9 +17,9 @@ from outlast.errors import ConfigError
 ZONE: Final = "zone:"
 LINK: Final = "link:"
 DELAY_S_MAX: Final = 0.2
-"""The maximum one-way delay, which is enough for any two places on earth.
+"""The maximum one-way delay of a link, in seconds.
 
-Probes would mistake a slower link for a partition.
+It covers any two places on earth, and probes would mistake a slower link for a partition.
 """
 
 _KBIT: Final = {"k": 1, "m": 1000, "g": 1_000_000}
@@ -67,7 +67,7 @@ class LinkSpec:
 
 
 def link_ends(zones: Zones) -> dict[str, tuple[str, str]]:
-    """Return the two zones of every possible link, by its name: both ``a-b`` and ``b-a``."""
+    """Map the name of every possible link to its two zones. Both ``a-b`` and ``b-a`` are included."""
     return {"-".join(ends): ends for ends in permutations(zones, 2)}
 
 

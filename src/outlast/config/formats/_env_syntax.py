@@ -17,7 +17,7 @@ class EnvEntry(NamedTuple):
         key: The variable's name, or None if the line is not an assignment.
         rest: The rest of the line after the separator, or None if there is no separator.
         single: The text between the quotes, if the value is in single quotes.
-        double: The same for double quotes. Escapes are not yet resolved.
+        double: The text between the quotes, if the value is in double quotes. Escapes are not yet resolved.
     """
 
     line: int

@@ -1,4 +1,4 @@
-"""The errors for a file that is not in a format which Outlast can read."""
+"""The errors for a file whose format Outlast cannot read."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from outlast.errors import ConfigError
 
 
 class UnrenderedError(ConfigError):
-    """A file holds a placeholder where a value should be."""
+    """The file is an unrendered template: it contains a placeholder instead of a value."""
 
     _has_own_kind = False
 

@@ -1,4 +1,4 @@
-"""Explains why a text does not parse."""
+"""Builds the error for a file that does not parse, with a hint about the likely cause."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ _SLIPS = (
     (r'["\d\]}el],\s*+[}\]]', "remove the comma before the closing bracket"),
     (r"^ *+\t[\w-]", "indent with spaces, not tabs"),
 )
-"""Common mistakes from pasting web pages or mixing formats, as (pattern, hint) pairs for syntax errors."""
+"""(pattern, hint) pairs that explain common syntax errors, such as those from pasting text or mixing formats."""
 
 
 def syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
     """Return the error for text that does not parse.
 
-    If a template placeholder is the cause, the parser stops on its line or on the next one, so both are
-    searched.
+    If a template placeholder caused the failure, the error reports the placeholder. The parser stops on the
+    placeholder's line or on the next line, so the error's line and the line before it are both searched.
     """
     for line in (error.line, error.line - 1) if error.line else ():
         if placeholder := placeholder_on_line(text, line, quoted=False):

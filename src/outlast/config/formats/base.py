@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 DEPTH_MAX = 32
-"""The maximum nesting depth. Outlast's own files need six levels; the limit stays far below Python's own."""
+"""The maximum nesting depth. Outlast's files need six levels, and 32 is far below Python's recursion limit."""
 
 VALUES_MAX = 20_000
 """The maximum number of values in a document after its aliases are expanded."""
@@ -13,13 +13,13 @@ TOO_MANY = f"contains more than {VALUES_MAX} values"
 INT_DIGITS_MAX = 40
 """The maximum number of digits in an integer.
 
-Every 64-bit integer has fewer, and int() raises an error for a string of several thousand digits.
+Every 64-bit integer has fewer digits, and int() raises an error for a string of several thousand digits.
 """
 
 TOO_LARGE = "the number does not fit in 64 bits"
 
 Path = tuple[str | int, ...]
-"""Where a value sits in a document: keys and list indices from the top."""
+"""The position of a value in a document: the keys and list indices that lead to it from the root."""
 
 Lines = dict[Path, int]
 """The 1-based line on which each key or list item begins. For a missing path, use its parent's line."""

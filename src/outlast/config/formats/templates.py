@@ -1,4 +1,4 @@
-"""Recognises the placeholders of Jinja, Go (Helm), ERB, Terraform and sed scripts in a file that was not rendered."""
+"""Detects unrendered template placeholders of Jinja, Go (Helm), ERB, Terraform and sed scripts."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ ANY_PLACEHOLDER: Final = re.compile(
     r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`|<%.*%>"
     rf"|{MARKED_NAME.pattern}"
 )
-"""Also matches shell variables, command substitutions and ``__NAME__``.
+"""Matches template placeholders, and also shell variables, command substitutions and ``__NAME__``.
 
-Use it only for values that cannot legitimately contain such text.
+Use this broad pattern only for values that cannot legitimately contain such text.
 """
 
 _RENDER: Final = "use the rendered file (from the server, or from helm template), or fill in the value"

@@ -9,7 +9,7 @@ from outlast.errors import ConfigError
 from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
 
 UNDECODED: Final = "\ufdd0"
-"""Replaces a byte that is not UTF-8 in a comment. Unicode reserves this code point for a program's internal use."""
+"""The stand-in for a non-UTF-8 byte in a comment. Unicode reserves this code point for a program's internal use."""
 
 NOT_UTF8: Final = "not valid UTF-8"
 
@@ -23,8 +23,8 @@ _QUOTED_OR_COMMENT: Final = re.compile(rf"{QUOTED.pattern}|(?P<comment>^\s*+;|(?
 def decode(content: bytes, *, file: str) -> str:
     """Return a file's text, with LF line endings and no byte order mark.
 
-    Comments may be in a legacy code page such as cp1252. Values may not, because the code page cannot be
-    determined. Raises ConfigError with the line number.
+    Comments may be in a legacy code page such as cp1252. Values must not be, because the code page cannot be
+    determined. Raises ConfigError, with the line number, for text that cannot be decoded.
     """
     encoding = detect_encoding(content)
     try:

@@ -24,7 +24,7 @@ _AT_LINE = re.compile(r"\(at line (\d+), column \d+\)$|\(at end of document\)$")
 
 def parse_toml(text: str) -> tuple[object, Lines]:
     """Return a TOML document's value (None if it is empty) and the line of each key. Raises ReadError."""
-    # tomllib stores every prefix of a dotted key, so a key with 100,000 parts would take 40 GB.
+    # Reject long dotted keys first: tomllib stores every prefix of a key, so 100,000 parts would take 40 GB.
     if long := _LONG_KEY.search(text):
         line = text.count("\n", 0, long.start()) + 1
         raise ReadError(f"a dotted key has more than {DEPTH_MAX} parts", line)

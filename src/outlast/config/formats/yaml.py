@@ -60,10 +60,10 @@ def parse_yaml(
     Raises ReadError unless the text is a single valid YAML 1.2 document.
 
     Args:
-        tags: Ignore tags instead of rejecting them, and read a tagged scalar as a string. Such files are
-            written for YAML 1.1 programs, so 0600 is then read as octal.
-        repeated: If this list is given, the last of duplicate keys wins, as in PyYAML. Each overridden key is
-            appended to the list with its line.
+        tags: Whether to ignore tags instead of rejecting them. A tagged scalar is then read as a string. This mode
+            is for files of programs that use YAML 1.1, so it also reads 0600 as octal.
+        repeated: An output list that makes duplicate keys legal: the last value wins, as in PyYAML. Each overridden
+            key is appended to the list with its line number.
     """
     read = _parsed if len(text) <= _CACHED_CHARS_MAX else _parsed.__wrapped__
     value, lines, overridden = read(text, tags=tags, may_repeat=repeated is not None)
@@ -82,7 +82,7 @@ def _parsed(text: str, *, tags: bool, may_repeat: bool) -> tuple[object, Lines, 
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         problem = re.sub(r"(?<=tag handle).*", "", error.problem or "invalid YAML")
-        # The parser's own error quotes the line, which may hold a password.
+        # Do not chain the parser's error: it quotes the line, which may contain a password.
         raise ReadError(problem, mark.line + 1 if mark else None) from None
     except (YAMLError, ValueError) as error:
         raise ReadError(f"invalid YAML: {error}".splitlines()[0]) from error
@@ -98,7 +98,7 @@ class _Builder:
         self._anchors: dict[str, object] = {}
         self._lines: Lines = {}
         self._key_lines: dict[int, tuple[object, dict[str, int]]] = {}
-        """Each mapping and the lines of its keys, by id(). Holding the mapping keeps its id from being reused."""
+        """Each mapping and the lines of its keys, by the mapping's id(). The reference prevents reuse of the id."""
         self._inherited = 0
 
     def document(self) -> tuple[object, Lines]:

@@ -1,6 +1,6 @@
-"""Turns a user's configuration files into a cluster file, with a note for each of their lines.
+"""Converts a user's configuration files to a cluster file, with notes on how each line was handled.
 
     files ─▶ importers ─▶ draft ─▶ adapted to this machine ─▶ ClusterSpec and notes
 
-A new format is an ``Importer`` that a plugin lists.
+To support a new format, implement ``Importer`` and register it in a plugin.
 """

@@ -13,7 +13,7 @@ _SECTION = re.compile(r"\s*\[(?P<name>[^\]]+)\]\s*(?:[#;].*)?")
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """One assignment. ``section`` is "" for an assignment that precedes the first section header."""
+    """A ``name = value`` line of a file. ``section`` is "" if the line precedes the first section header."""
 
     at: At
     section: str

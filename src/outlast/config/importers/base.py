@@ -70,10 +70,11 @@ class ImportNote:
 
     Attributes:
         words: The explanation for the user. It never contains a password.
-        harmless: Unless this is set, a line that was changed or left out is a decisive difference.
+        harmless: Whether changing or omitting the line has no effect on failover or durability. Otherwise, such a
+            change counts as a decisive difference; see ``LabDifference``.
         key: The cluster file key that the line sets, or ``("nodes", NAME)`` for a node.
         item: The list entry that the line sets, if the key holds a list.
-        replaces: See ``LabDifference``.
+        replaces: The part of the user's cluster for which the lab runs a substitute, if any.
     """
 
     at: At
@@ -96,8 +97,9 @@ class Source:
     def read(cls, file: str) -> Source:
         """Read a file. Raises ConfigError if it is unreadable, too large, not text, or a template.
 
-        A statement such as ``{% for host in hosts %}`` determines which other lines exist, so a file that has
-        one is rejected. A statement inside a YAML value is accepted, because it affects only that value.
+        A template statement such as ``{% for host in hosts %}`` determines which other lines exist, so a file that
+        contains such a statement is rejected. A statement inside a YAML value is accepted, because it affects only
+        that value.
         """
         source = cls(file, read_text(Path(file)))
         if (statement := first_statement(source.text)) and not source.is_yaml():

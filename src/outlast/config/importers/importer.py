@@ -10,7 +10,7 @@ from outlast.config.importers.base import Source
 
 
 class Importer(Protocol):
-    """Reads one kind of file into a draft of a cluster. The caller supplies the draft."""
+    """Reads one format of configuration file into a draft: the cluster file under construction."""
 
     @property
     def name(self) -> str:
@@ -19,11 +19,14 @@ class Importer(Protocol):
 
     @property
     def rank(self) -> int:
-        """The importer's order. Lower ranks are tried and read first, because they provide the best node names."""
+        """The importer's position in the order of detection and reading, lowest first.
+
+        Formats that provide the best node names have the lowest ranks.
+        """
         ...
 
     def fits(self, source: Source) -> bool:
-        """Return whether a file looks like one of this kind. Never raises."""
+        """Return whether a file appears to be in this importer's format. Must not raise."""
         ...
 
     def read(self, source: Source, draft: Any) -> None:
@@ -49,13 +52,13 @@ class ReadsTogether(Protocol):
     """An importer whose files override each other, so that it needs all of them at once."""
 
     def read_together(self, sources: Sequence[Source], draft: Any) -> None:
-        """Like ``read``, for all files of its kind in the order in which they were given."""
+        """Like ``read``, but for all the files in this importer's format, in the order that the user gave."""
         ...
 
 
 @runtime_checkable
 class ChecksSettings(Protocol):
-    """An importer that can ask its installed program which settings it refuses."""
+    """An importer that can validate settings by running the installed program that they configure."""
 
     def refusals(self, settings: Mapping[str, str]) -> Mapping[str, str]:
         """Return the reason for each refused setting, by name."""
