@@ -1,4 +1,4 @@
-"""Starts or restarts a member because the user asks for that."""
+"""Starts or restarts a cluster member at the user's request."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.systems.wait import wait_for
 
 
 async def start_on_request(cluster: Cluster, name: str) -> None:
-    """Start a member because the user asks for that, even if the cluster itself has stopped it."""
+    """Start a member at the user's request, even if the cluster deliberately stopped it."""
     await (
         cluster.start_services(name) if isinstance(cluster, HasSealedHosts) else start_member(cluster, name)
     )
@@ -28,8 +28,8 @@ async def start_on_request(cluster: Cluster, name: str) -> None:
 async def restart_member(cluster: Cluster, name: str) -> None:
     """Stop a member's processes cleanly, start them again, and wait until the member is healthy.
 
-    Processes that do not exit in time are killed. This is for services, and for members that do not run the
-    database.
+    Processes that do not exit in time are killed. Use this function for services and DCS members, not for database
+    nodes.
 
     Raises:
         ClusterError: The member did not come back.

@@ -1,4 +1,4 @@
-"""A stub of a cluster that has not been started, for finding out what it will support.
+"""A stub of a cluster that has not been started, used to find out which capabilities the cluster will have.
 
 The stub is the system's real cluster class, attached to a lab that knows only its hosts' names and addresses.
 Everything that follows from the spec, such as capabilities, routes and process names, is therefore decided by
@@ -33,7 +33,10 @@ class PlannedHost:
 
 
 class PlannedNet:
-    """The network of a lab that does not exist yet. Only a running lab can test what the kernel supports."""
+    """The network of a lab that does not exist yet.
+
+    It reports every feature as available, because only a running lab can test what the kernel supports.
+    """
 
     def unavailable(self, conditions: Conditions) -> None:
         """Return None: all link conditions are assumed to be available."""
@@ -56,7 +59,10 @@ class PlannedLab:
 
 
 def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
-    """Return a stub of the cluster, with a client host, without starting anything. Do not call its coroutines."""
+    """Return a stub of the cluster, including a client host, without starting anything.
+
+    Do not call the stub's async methods, because its hosts do not exist.
+    """
     left_out = {service.name for service in spec.services if absence_reason(spec, service)}
     with TemporaryDirectory(prefix="outlast-unstarted-") as name:
         folder = Path(name)

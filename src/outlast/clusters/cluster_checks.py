@@ -1,4 +1,4 @@
-"""The checks that ``outlast doctor --lab`` runs on a running cluster. Its system and services can add more."""
+"""The checks that ``outlast doctor --lab`` runs on a running cluster. Systems and services can add checks."""
 
 from __future__ import annotations
 
@@ -38,7 +38,8 @@ STANDBY_ROLES: Final = (Role.STANDBY, Role.READ_ONLY)
 async def examine(cluster: Cluster) -> list[Diagnosis]:
     """Run every check and return the diagnoses.
 
-    A check that finds no problem is reported as ``ok``, and one that raises an exception as ``unseen``.
+    A check that finds no problem is reported as ``ok``. A check that raises an exception is reported as ``unseen``
+    (not checked).
     """
     if isinstance(cluster, ExaminesItself):
         return await cluster.examine()
@@ -62,7 +63,7 @@ async def examine(cluster: Cluster) -> list[Diagnosis]:
 
 
 def examinations(spec: ClusterSpec) -> dict[str, Examination]:
-    """Return a cluster's checks by name. A check from its system or a service replaces a common one of that name."""
+    """Return a cluster's checks by name. A system's or service's check overrides a common check of the same name."""
     found = {**EXAMINATIONS, **system(spec.system).examinations}
     for service in spec.services:
         found |= SERVICES[service.kind].examinations
@@ -238,7 +239,10 @@ EXAMINATIONS: Final[Mapping[str, Examination | None]] = {
     "services": service_checks.beside,
     "dashboard empty": _no_monitoring,
 }
-"""The checks for every cluster, in output order. None reserves a position for a check that a system supplies."""
+"""The checks that apply to every cluster, in output order.
+
+A None entry reserves a position in the output for a check that a system may supply.
+"""
 
 
 def _listeners() -> dict[int, set[int]]:

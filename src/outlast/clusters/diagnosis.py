@@ -12,7 +12,8 @@ from outlast.systems.base import Cluster, ClusterView
 class CheckState(StrEnum):
     """The result of one of ``doctor``'s checks.
 
-    ``note`` is a remark, ``missing`` an absent optional part, ``bad`` a problem, and ``unseen`` was not checked.
+    ``ok`` means passed, ``note`` is a harmless remark, ``missing`` means that an optional part is not installed,
+    ``bad`` is a problem, and ``unseen`` means that the check could not be performed.
     """
 
     OK = "ok"
@@ -24,7 +25,14 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """A check's name, its state, its observation (``said``) and a remedy, which is a command where possible."""
+    """The outcome of one ``outlast doctor`` check.
+
+    Attributes:
+        check: The name of the check.
+        state: The verdict of the check.
+        said: What the check observed.
+        remedy: How to fix the problem, preferably as a command, or None.
+    """
 
     check: str
     state: CheckState
@@ -36,10 +44,10 @@ Problem = tuple[CheckState, str, str | None]
 """A diagnosis without the name of its check: the state, what was found, and the remedy."""
 
 Examination = Callable[[Cluster, ClusterView], Awaitable[Sequence[Problem]]]
-"""A read-only check of a running cluster. It returns nothing if all is well."""
+"""A read-only check of a running cluster. It returns the problems that it found, or an empty sequence."""
 
 MachineCheck = Callable[[], list[Diagnosis]]
-"""A check of something that this machine must have."""
+"""A check that this machine meets a requirement."""
 
 
 def unseen(why: str, see: str) -> Problem:

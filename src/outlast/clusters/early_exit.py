@@ -1,4 +1,4 @@
-"""End a bring-up as soon as one of the lab's programs exits, and report why it did."""
+"""Aborts the startup of a cluster as soon as one of the lab's programs exits, and reports why it exited."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from outlast.systems import credentials
 POLL_S: Final = 0.25
 LINES_READ: Final = 400
 LINES_QUOTED: Final = 6
-"""How many error lines are quoted, and how many lines from the end of the log."""
+"""The number of error lines that a log excerpt quotes, and also the number of final lines that it quotes."""
 
 LINE_CHARS_MAX: Final = 400
 FREE_BYTES_MIN: Final = 64 << 20
-"""A disk with less free space counts as full, because etcd allocates this much for one file."""
+"""The free space below which a disk counts as full. etcd allocates this much for a single file."""
 
 _ERROR: Final = re.compile(
     r"\b(?:\w*error|fatal|panic|alert|crit(?:ical)?|emerg|not defined)\b", re.IGNORECASE
@@ -39,7 +39,7 @@ _CONTROL: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9
 
 @contextlib.asynccontextmanager
 async def failing_on_exit(lab_folder: Path, spec: ClusterSpec) -> AsyncIterator[None]:
-    """Interrupt the block when a program that it has started exits; see hosts/agent/exit_watch.py.
+    """Abort the ``with`` block if a program that was started in the block exits. See hosts/agent/exit_watch.py.
 
     Raises ClusterError with the program, its host, its exit status and the end of its log.
     """
@@ -85,7 +85,7 @@ async def _interrupted_by(task: asyncio.Task[object]) -> AsyncIterator[None]:
 def _secrets(lab_folder: Path, spec: ClusterSpec) -> list[str]:
     secrets = [value for name, value in dict(spec.environment).items() if is_secret(name)]
     secrets += secrets_in(to_document(spec) | {"differences": None})
-    with contextlib.suppress(HostError):  # none have been generated yet
+    with contextlib.suppress(HostError):  # the lab's passwords may not exist yet
         secrets += credentials.load(lab_folder).passwords.values()
     return secrets
 
@@ -104,7 +104,7 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
 
 
 def _hint(folder: Path) -> str:
-    """Return the hint for a program that exited. A full disk is detected here, because the program cannot log it."""
+    """Return the hint for a program that exited. This checks for a full disk, which a program cannot log."""
     if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
         return (
             f"the disk is full ({free >> 20} MiB free in {folder}); free up space, or set OUTLAST_STATE to a "

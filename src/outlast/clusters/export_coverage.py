@@ -1,4 +1,4 @@
-"""Tracks which settings of a cluster file an export covers. Other settings that the user made are reported."""
+"""Determines which of the user's cluster settings are missing from the exported configuration files."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ class Coverage:
     """The settings of a cluster that its exported files cover.
 
     Attributes:
-        held: The cluster file's keys that are exported. Per-node keys are named by ``ROLES``, ``PRIORITIES``
-            and ``TAGS``.
-        gaps: The reason, by key, for each part of those settings that the files omit or change. A key may be
-            nested, like ``pgpool.port``.
+        held: The cluster file keys that the exported files represent. Use the constants ``ROLES``, ``PRIORITIES``
+            and ``TAGS`` for per-node settings.
+        gaps: The settings that the files omit or change, each mapped to the reason. A key may be nested, like
+            ``pgpool.port``.
     """
 
     held: Iterable[str] = ()

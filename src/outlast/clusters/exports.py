@@ -32,7 +32,7 @@ class HasConfigFiles(Protocol):
     """A system whose configuration ``outlast export config`` can export."""
 
     def config_files(self, spec: ClusterSpec) -> Mapping[str, str]:
-        """Return its files by name. Raises UnavailableError for a setting that works only in a lab."""
+        """Return the content of each file, by name. Raises UnavailableError for a setting that needs a lab."""
         ...
 
 
@@ -50,7 +50,7 @@ class HasServiceFiles(Protocol):
     """A service whose configuration ``outlast export config`` can export."""
 
     def config_files(self, spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> Mapping[str, str]:
-        """Return its files by name. If ``metrics`` is true, they enable its Prometheus endpoint."""
+        """Return the content of each file, by name. ``metrics`` enables the service's Prometheus endpoint."""
         ...
 
 

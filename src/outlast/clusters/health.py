@@ -1,8 +1,8 @@
 """Decides whether a cluster is healthy from the state of each server, not only from what its manager reports.
 
 A primary keeps listing a dead standby until a timeout expires, and a manager reports the last state that it
-received. A cluster therefore counts as healthy only if its view is ready and it confirms that replication
-works (``ConfirmsHealth``), in two consecutive probes.
+received. A cluster therefore counts as healthy only if two consecutive probes find ``ClusterView.ready`` set and,
+for a cluster that implements ``ConfirmsHealth``, find that replication works.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ from outlast.systems.wait import wait_for
 LOOKS: Final = 2
 _RETRY_SHARE: Final = 0.1
 _RETRY_MAX_S: Final = 1.5
-"""The longest pause between probes. Each probe logs in to every server, so the pause grows during a long wait."""
+"""The longest pause between probes, in seconds.
+
+Each probe logs in to every server, which is expensive, so the pause grows to this limit during a long wait.
+"""
 APART_S: Final = 0.3
 RETRY_S: Final = 0.15
 """The shortest pause after a probe that found the cluster unhealthy."""
@@ -41,7 +44,7 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
     async def unmet() -> str:
         nonlocal held
-        async with keeping_probes():  # each health check logs in again, but only once
+        async with keeping_probes():  # each health check opens new connections, and its probes share them
             view = await cluster.view()
             if without and view.missing:
                 view = remaining(view, without)
@@ -65,9 +68,10 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
 
 def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
-    """Return the view without the members in ``without``. It is ready if the rest are healthy and have one primary.
+    """Return the view without the members in ``without``, with ``ready`` recomputed for the remaining members.
 
-    The primary stays in the view even if it is in ``without``, because the other nodes must then follow it.
+    The result is ready if the remaining members are healthy and there is exactly one primary. The primary stays in
+    the view even if it is in ``without``, because the other nodes must follow it.
     """
     nodes = tuple(node for node in view.nodes if node.name not in without or node.name == view.primary)
     troubles = [leadership_trouble(nodes, view.primary)]

@@ -11,7 +11,7 @@ from outlast.hosts.state import cache_folder, default_folder, former_state_folde
 
 
 def optional_parts() -> list[Diagnosis]:
-    """Return for each extra whether its packages are installed. Imports none of them."""
+    """Report for each optional extra whether its packages are installed, without importing them."""
     diagnoses = []
     for extra in extras.EXTRAS:
         error = extras.missing(extra)

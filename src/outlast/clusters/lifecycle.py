@@ -176,7 +176,7 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
 
 
 def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
-    """Report the ports in the cluster file that none of the cluster's programs offers."""
+    """Report each configured port that is not published, because no program in the cluster provides it."""
     offered = published_ports(spec)
     for name, port in spec.ports.items():
         if name not in offered:
@@ -186,7 +186,7 @@ def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
 
 
 async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
-    """Flush the disks. Bring-up skips fsync, and a later power loss must not be blamed for that."""
+    """Flush the hosts' disks. Startup skips fsync, so a later power loss fault could otherwise corrupt the data."""
     for host in lab.hosts.values():
         if host.disk is not None:
             await host.disk.sync()
@@ -206,7 +206,7 @@ async def bring_up(
 
     Args:
         keep: Whether the lab keeps running after this process exits.
-        passwords: The user's own passwords, by role. The others are generated.
+        passwords: Passwords that the user chose, by role name. Other roles get generated passwords.
 
     Raises:
         ConfigError: The name is in use.
@@ -277,9 +277,9 @@ async def _beside(cluster: Cluster, progress: Progress) -> None:
 
 @contextlib.asynccontextmanager
 async def dry_lab(spec: ClusterSpec) -> AsyncIterator[Cluster]:
-    """Yield a cluster that is not started, on a lab without hosts, to find out what could be done to it here.
+    """Yield an unstarted cluster in a lab without hosts, to find out which faults this machine supports for it.
 
-    The lab is real, so that what the kernel allows this user to do is tested and not guessed.
+    The lab is real, so that this user's kernel permissions are tested instead of guessed.
 
     Raises:
         UnavailableError: The kernel does not allow labs at all.

@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
 SPEC_NAME: Final = "cluster.json"
 LOOK: Final = "look"
-"""The action of only observing a cluster, which is allowed on any cluster."""
+"""The ``act`` value for read-only access, which every cluster allows."""
 RESTORED_MARK: Final = "restored.json"
-"""A file on the host of a server that was restored from a backup. It describes that server."""
+"""The name of the file that marks a host's server as restored from a backup, and that describes the server."""
 
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9_.-]{0,40}[a-z0-9])?")
 
@@ -98,8 +98,8 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
     """Return a running lab without loading its cluster. If ``name`` is None, return the only lab.
 
     Args:
-        act: The intended action, which matters only for an attached cluster. It is ``LOOK`` or an action that
-            the user can allow. With "", an attached cluster is always rejected.
+        act: The intended action, which is checked only for an attached cluster. It is ``LOOK`` (read-only access)
+            or an action that the user can permit. With "", an attached cluster is always rejected.
 
     Raises:
         ConfigError: See ``the_lab``.
@@ -158,14 +158,15 @@ def attach(name: str | None, act: str = "") -> Cluster:
 
 
 def reload(cluster: Cluster) -> Cluster:
-    """Return the cluster with its current nodes. This is the same object unless the stored spec has changed."""
+    """Return the cluster reloaded from its stored spec, or the same object if that spec has not changed."""
     from outlast.config import read_stored_cluster
 
     path = cluster.lab.folder / SPEC_NAME
     if not path.exists():
         return cluster
     stored = read_stored_cluster(path)
-    is_dcs_only = stored.system != cluster.spec.system  # no operator changes the members of a DCS
+    # `cluster` may represent only the lab's DCS, whose members never change.
+    is_dcs_only = stored.system != cluster.spec.system
     if is_dcs_only or stored == cluster.spec:
         return cluster
     return attach(cluster.lab.name, LOOK)

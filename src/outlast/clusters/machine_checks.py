@@ -182,7 +182,7 @@ def _failed(kind: System[Any], error: Exception) -> Diagnosis:
 
 
 def _programs() -> list[Diagnosis]:
-    """Check for the programs that come from system packages. A missing one disables only the features that need it."""
+    """Check for the programs that come from system packages. A missing program disables only some features."""
     diagnoses = []
     for name, about in sorted(PROGRAMS.items(), key=lambda entry: entry[1].rank):
         try:

@@ -1,8 +1,8 @@
 """Observes a cluster during a run, and records the state of each node and of the consensus store over time.
 
-Probes use Outlast's own path into the lab, which network faults do not affect. An observation is therefore
-what a node reports about itself, whether or not other nodes can reach it. Each cluster supplies its own probe
-(see ``systems/probes.py``).
+Probes reach the nodes through a path that network faults do not affect. An observation is therefore what a node
+reports about itself, whether or not other nodes can reach it. A cluster can supply its own probe (see
+``systems/probes.py``); otherwise its ``view`` is polled.
 """
 
 from __future__ import annotations
@@ -29,13 +29,14 @@ from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
 CALM_SAMPLE_S: Final = 0.25
-"""The interval between queries of a standby or the DCS while nothing changes.
+"""The interval, in seconds, between probes of a standby or the DCS while nothing changes.
 
-A primary is always sampled at the full rate, because what its commits wait for can explain lost writes.
+A primary is probed at the shorter ``SAMPLE_S``, because a brief change in its synchronous replication state can
+explain lost writes.
 """
 CALM_AFTER_NS: Final = 3 * NS_PER_S
 LOOK_SHARE: Final = 4.0
-"""The pause after a probe is at least this many times as long as the probe took."""
+"""The minimum pause after a probe, as a multiple of the probe's duration. It limits the load from slow probes."""
 MEMBERS_EVERY_S: Final = 0.5
 OBSERVATIONS_MAX: Final = 1_000_000
 
@@ -101,7 +102,10 @@ class Observer:
         return [seen for (source, _), seen in self._last.items() if source == "node"]
 
     def note(self, seen: NodeObservation) -> None:
-        """Store an observation if it shows a change, or if the last one of its source and node is old enough."""
+        """Store an observation if it shows a change, or if ``keep_s`` has passed since the last one that was stored.
+
+        Observations are compared for each combination of source and node.
+        """
         key = (seen.source, seen.node)
         last = self._last.get(key)
         changed = last is None or (last.role, last.timeline, last.state, last.durability) != (
@@ -120,7 +124,8 @@ class Observer:
     def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
         """Record a standby's replication lag.
 
-        If samples are dropped, the next stored one carries their highest ``lag_s``, so that no peak is lost.
+        Not every sample is stored. A stored sample carries the highest ``lag_s`` since the previous stored sample,
+        so that no peak is lost.
         """
         lag_s = max(lag_s, self._longest.get(standby, 0.0))
         kept = len(self.observations)
@@ -137,8 +142,8 @@ class Observer:
         """Sleep until a node's next sample.
 
         Args:
-            may_slow_down: Allows the longer interval, unless something has changed recently or every sample
-                is being stored.
+            may_slow_down: Whether ``CALM_SAMPLE_S`` may be used as the interval. It is not used if something has
+                changed recently or if every sample is being stored.
         """
         pause_s = self._calm_pause_s() if may_slow_down else poll_interval_s(SAMPLE_S)
         await asyncio.sleep(max(pause_s, self._pause_s_min))
@@ -188,7 +193,7 @@ class Observer:
             await asyncio.sleep(SAMPLE_S)
 
     async def _watch_members(self, store: HasConsensus) -> None:
-        """Record which member leads the consensus store, with role ``leader``. The role is "" while there is none."""
+        """Record each change of the DCS leader, with the role ``leader``, or with the role "" if there is none."""
         while True:
             start = now_ns()
             with contextlib.suppress(OSError, TimeoutError):

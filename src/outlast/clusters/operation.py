@@ -1,7 +1,7 @@
 """An operator's actions on a running cluster: add, remove, reseed, maintain, pause and restart.
 
-The cluster's capabilities (``systems/base.py``) do the work. This module has what all systems share: it chooses names
-and addresses, keeps the lab's stored spec up to date, and allows one operator at a time.
+The cluster's capabilities (``systems/base.py``) do the work. This module has the logic that all systems share: it
+chooses names and addresses, keeps the lab's stored spec up to date, and locks the lab against concurrent changes.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def known_member(cluster: Cluster, name: str) -> None:
 def next_name(spec: ClusterSpec, neighbours: Sequence[ClusterSpec] = ()) -> str:
     """Return a name for a new node: the prefix of the last numbered node, followed by the next free number.
 
-    The name is not in use in the neighbouring clusters either.
+    The name also differs from all member names in ``neighbours``, the other clusters of the same file.
     """
     matches = [match for node in spec.nodes if (match := _NUMBERED.fullmatch(node.name))]
     taken = {member.name for cluster in (spec, *neighbours) for member in cluster.members()}

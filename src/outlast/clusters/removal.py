@@ -28,8 +28,9 @@ class Removal:
     """The result of removing a lab.
 
     Attributes:
-        removed: What the lab consisted of.
-        residue: What was left behind. It should be empty.
+        lab: The name of the lab.
+        removed: A description of each thing that was removed, such as a host or a port.
+        residue: A description of each thing that was left behind. It should be empty.
     """
 
     lab: str
@@ -69,7 +70,7 @@ async def take_down(name: str) -> Removal:
     left += await lab.leftovers()
     residue = find_residue(census)
     deadline = scaled_deadline_ns(GONE_TIMEOUT_S)
-    # the kernel frees a namespace only some time after its last process exits
+    # Poll, because the kernel frees a namespace only some time after its last process exits.
     while residue and now_ns() < deadline:
         await asyncio.sleep(0.01)
         residue = find_residue(census)
@@ -77,7 +78,7 @@ async def take_down(name: str) -> Removal:
 
 
 async def sweep() -> list[Removal]:
-    """Remove orphaned labs, whose owning process has died. Their init is gone, but their directory remains.
+    """Remove orphaned labs: those whose owning process and init process have died, but whose directory remains.
 
     This does nothing if another process is already sweeping.
     """

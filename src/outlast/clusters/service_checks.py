@@ -1,4 +1,4 @@
-"""The examination of a cluster's services in ``outlast doctor --lab``."""
+"""The check of a cluster's services that ``outlast doctor --lab`` runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Start, probe and find the processes and logs of any member, whether it belongs to the system or is a service."""
+"""Starts and probes cluster members, and finds their processes and logs, for services and nodes alike."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ HEALTHY_TIMEOUT_S: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class BalancerView:
-    """A load balancer as ``status`` prints it. Each port is published on 127.0.0.1, or is None if there is none."""
+    """A load balancer as ``outlast status`` prints it. Each port is on 127.0.0.1, or None if it is not published."""
 
     name: str
     address: str
@@ -36,7 +36,7 @@ class BalancerView:
 
 
 def find_service(kind: str) -> Service | None:
-    """Return the service kind with this name, or None if it is unknown or a system runs it itself."""
+    """Return the ``Service`` for a kind, or None if the kind is unknown or is deployed by a system (its ``owner``)."""
     found = SERVICES.get(kind)
     return found if found is not None and found.owner is None else None
 
@@ -64,7 +64,10 @@ def _ports(service: ServiceSpec, kind: Service) -> dict[str, int]:
 
 
 def service_of(cluster: Cluster, name: str) -> tuple[ServiceSpec, Service] | None:
-    """Return a service's spec and kind, or None if the member is not a service or the system runs it itself."""
+    """Return a member's ``ServiceSpec`` and ``Service``, or None if it is not a service that Outlast manages.
+
+    A service that a system deploys itself also gives None.
+    """
     for service in cluster.spec.services:
         if service.name == name and (kind := find_service(service.kind)) is not None:
             return service, kind
@@ -94,9 +97,9 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
 
 
 async def _publish(lab: Lab, name: str, service: ServiceSpec, port: int, pinned: int | None) -> None:
-    """Publish a service's port at the port that the spec fixes, or else at a free one.
+    """Publish a service's port on this machine: at ``pinned`` if that is set, or else at a free port.
 
-    A service with a web page gets its usual port number if that is free, or else the next free one.
+    Without ``pinned``, a service that has a web page prefers its usual port number, and then the following numbers.
     """
     if pinned is None and SERVICES[service.kind].page is not None:
         for usual in range(port, port + PORTS_TRIED):
@@ -142,7 +145,7 @@ async def process_ids(cluster: Cluster, name: str, process: str) -> list[int]:
 
 
 def log_files(cluster: Cluster, name: str) -> Mapping[str, Path]:
-    """Return a member's logs by name; {} for one that has none."""
+    """Return the paths of a member's logs by name, or {} if the member has no logs."""
     entry = service_of(cluster, name)
     host = cluster.lab.hosts.get(name)
     if host is None:
@@ -185,7 +188,7 @@ async def service_views(cluster: Cluster) -> tuple[NodeView, ...]:
 
 
 async def is_healthy(cluster: Cluster, service: ServiceSpec, kind: Service) -> bool:
-    """Return whether a service is serving. It is not if its host is off or the probe fails."""
+    """Return whether a service is serving. The result is False if its host is off or the probe fails."""
     try:
         return cluster.lab.hosts[service.name].is_on and await kind.is_healthy(cluster, service)
     except (OutlastError, OSError, TimeoutError):
@@ -210,7 +213,7 @@ def balancer_views(cluster: Cluster, view: ClusterView) -> tuple[BalancerView, .
 
 
 def watcher_addresses(cluster: Cluster) -> list[str]:
-    """Return a line for each service with a page that the user can open."""
+    """Return a line of text with the URL of each service's web page, for the user to open."""
     lines = []
     for service in cluster.spec.services:
         port = cluster.lab.published.get(service.name)

@@ -23,7 +23,7 @@ async def start_stopped(cluster: Cluster, member: str) -> None:
 
 
 async def _stopped(cluster: Cluster, member: str) -> list[str]:
-    """Return a member's stopped processes that only Outlast would restart."""
+    """Return the names of a member's stopped processes, except those that its cluster manager would restart."""
     if maintenance.is_out(cluster.lab.hosts[member]):
         return []
     names = process_names(cluster, member)
@@ -31,5 +31,5 @@ async def _stopped(cluster: Cluster, member: str) -> list[str]:
     if isinstance(cluster, HasSealedHosts):
         names = tuple(cluster.services(member))
     elif is_managed and len(names) > 1 and system(cluster.spec.system).manager_starts_server:
-        names = names[:1]  # the manager, which starts the rest itself
+        names = names[:1]  # keep only the manager, which starts the other processes itself
     return [name for name in names if not await process_ids(cluster, member, name)]

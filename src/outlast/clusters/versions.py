@@ -1,4 +1,4 @@
-"""The versions of the programs that a cluster runs. A report without them cannot be reproduced."""
+"""Finds the versions of the programs that a cluster runs. A report needs them to be reproducible."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from outlast.systems.registry import system
 
 
 async def versions(cluster: Cluster) -> dict[str, str]:
-    """Return versions by program: Outlast's, and those that the cluster's system can find."""
+    """Return the version of Outlast and of each program that the cluster runs, by program name."""
     spec, kind = cluster.spec, system(cluster.spec.system)
     by_program = {**own_versions(), **kind.installed_versions(spec)}
     if spec.image:
@@ -32,7 +32,7 @@ async def versions(cluster: Cluster) -> dict[str, str]:
 
 
 def postgres_version(spec: ClusterSpec) -> str | None:
-    """Return the version of the PostgreSQL that a lab runs, without asking a server; None if it has none."""
+    """Return the PostgreSQL version of a lab without querying a server, or None if the lab has no PostgreSQL."""
     return system(spec.system).installed_versions(spec).get(RAN)
 
 

@@ -10,7 +10,7 @@ from outlast.systems.base import Cluster
 
 
 def zone_hosts(cluster: Cluster, zone: str) -> tuple[str, ...]:
-    """Return the members of a zone that have a host. A service that this machine cannot run has none."""
+    """Return the members of a zone that have a host. A service that this machine cannot run has no host."""
     return tuple(name for name in cluster.spec.zones[zone] if name in cluster.lab.hosts)
 
 
