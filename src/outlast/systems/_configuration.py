@@ -13,15 +13,16 @@ _COMMAND: Final = ".command.json"
 
 
 def patterns_of(owner: object) -> tuple[str, ...]:
-    """Return the glob patterns of a cluster's or a service's configuration, relative to a host's directory.
+    """Return glob patterns that match the configuration files of a cluster or service on a host.
 
-    The owner lists them in ``_config_files``. They must not match password files or private keys.
+    The patterns are relative to the host's directory. ``owner`` lists them in its ``_config_files`` attribute. They
+    must not match password files or private keys.
     """
     return (*getattr(owner, "_config_files", ()), f"*{_COMMAND}")
 
 
 async def spawn_recorded(host: Host, program: Program) -> None:
-    """Start a program whose arguments or environment are its configuration, and record both on its host."""
+    """Start a program, and save its arguments and environment on its host so that they count as configuration."""
     command = {"argv": list(program.argv), "environment": dict(program.env or {})}
     with contextlib.suppress(HostError, OSError):  # a fault may have filled the disk
         await host.put(program.name + _COMMAND, json.dumps(command).encode())

@@ -1,4 +1,4 @@
-"""The capability with which a run observes what a cluster provides besides writes."""
+"""The capability that lets a run check a cluster's features other than accepting writes, such as archiving."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from outlast.history._features import FeatureState
 
 @runtime_checkable
 class ShowsFeatures(Protocol):
-    """Can observe its features, such as synchronous replication and archiving."""
+    """A cluster that can report whether features such as synchronous replication and WAL archiving work."""
 
     _features_wait_s: float
-    """The least time that a feature must be given to work again, once every node has rejoined."""
+    """The minimum time, in seconds, to wait for the features to work again after every node has rejoined."""
 
     async def _features(self) -> Sequence[FeatureState]:
         """Return the state of each feature that is configured. Raises ClusterError."""
@@ -23,12 +23,16 @@ class ShowsFeatures(Protocol):
         """Return the current state of these features, in the same order. Raises ClusterError.
 
         Args:
-            since_ns: What a feature did before this monotonic time does not show that it works.
+            wanted: The earlier states of the features to check.
+            since_ns: The monotonic time from which activity counts as evidence that a feature works.
         """
         ...
 
     async def _features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
     ) -> Sequence[FeatureState]:
-        """Return the state of those features that must work without the affected members. Raises ClusterError."""
+        """Return the state of each ``wanted`` feature that should keep working while ``affected`` members are down.
+
+        Raises ClusterError.
+        """
         ...

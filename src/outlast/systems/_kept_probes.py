@@ -1,7 +1,7 @@
 """Lets consecutive probes reuse their connections.
 
-An open connection would hide that a server refuses new ones. Connections are therefore kept only inside
-``keeping_probes``, and the check that a cluster has recovered must run outside it.
+A reused connection would hide that a server refuses new connections. Connections are therefore reused only inside a
+``keeping_probes`` block, and each check for recovery must start with new connections.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _POOL: ContextVar[_Pool] = ContextVar("kept_probes")
 
 @contextlib.asynccontextmanager
 async def keeping_probes() -> AsyncIterator[None]:
-    """Keep one connection to each probed server until the block ends, or until an enclosing one does."""
+    """Cache one connection to each probed server until the outermost ``keeping_probes`` block ends."""
     if _POOL.get(_Pool(is_open=False)).is_open:
         yield
         return

@@ -1,4 +1,4 @@
-"""What an assessment needs to test the user's program instead of her cluster."""
+"""The types for an assessment that tests the user's application instead of the user's cluster."""
 
 from __future__ import annotations
 
@@ -11,11 +11,13 @@ from outlast.systems.assessment import FailureMode
 
 @dataclass(frozen=True, slots=True)
 class ProgramFailure:
-    """A failure whose workload is the program.
+    """A failure to test while the user's application runs as the workload.
 
     Attributes:
-        spec: The cluster as this failure needs it.
-        commit_wait_s: For how long its fault may hold up writes while it waits for a commit of the program, or 0.
+        mode: The failure, with the drill that injects it.
+        spec: The cluster, with any changes that this failure requires.
+        commit_wait_s: How long the fault may block writes while it waits for the application to commit, or 0. This
+            time is added to the downtime limit.
     """
 
     mode: FailureMode
@@ -25,7 +27,13 @@ class ProgramFailure:
 
 @dataclass(frozen=True, slots=True)
 class AssessedProgram:
-    """A program and its list. command: without secrets."""
+    """The user's application, with the failures to test it against.
+
+    Attributes:
+        command: The application's command line, with secrets redacted.
+        failures: The failures to test.
+        untested: The failures that are not tested, each with the reason.
+    """
 
     command: str
     failures: tuple[ProgramFailure, ...]

@@ -1,4 +1,7 @@
-"""The capability through which faults and commands work on hosts that Outlast did not set up itself."""
+"""Capabilities of clusters on "sealed" hosts, which run the user's own files under a service manager.
+
+Outlast does not start the programs on such hosts directly, so faults and commands use these methods instead.
+"""
 
 from __future__ import annotations
 
@@ -9,23 +12,29 @@ from typing import Final, Protocol, runtime_checkable
 from outlast.hosts.base import Lab
 
 ENTRY_PORT: Final = "entry point/"
-"""The prefix of the names under which an entry point's ports are published."""
+"""The prefix of the published port names that belong to the entry point, where clients first connect."""
 SHUTDOWN_S: Final = 300.0
-"""The longest time to wait for a host's services to stop. The services have timeouts of their own."""
+"""The longest wait for a host's services to stop, in seconds.
+
+It is generous, because each service has its own stop timeout.
+"""
 
 
 @runtime_checkable
 class HasEntryHost(Protocol):
-    """Resolves the target ``entry-host``."""
+    """A cluster that can resolve the fault target ``entry-host``."""
 
     async def entry_host(self) -> str | None:
-        """Return the host that has the address to which clients connect first, or None if none has it."""
+        """Return the host that holds the address to which clients first connect, or None if no host holds it."""
         ...
 
 
 @runtime_checkable
 class HasSealedHosts(HasEntryHost, Protocol):
-    """Each host has its own root, process ids and service manager, and may run several programs."""
+    """A cluster whose hosts each have their own root file system, PID namespace and service manager.
+
+    A host may run several programs.
+    """
 
     def services(self, host: str) -> Collection[str]:
         """Return the programs that a host's service manager starts."""
@@ -48,7 +57,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
-        """Translate pids that a node's server reports into those that ``Host.signal`` takes."""
+        """Translate pids as a node's server reports them to the pids that ``Host.signal`` expects."""
         ...
 
     async def dcs_leader(self) -> str | None:
@@ -56,7 +65,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     async def stop_services(self, host: str, timeout_s: float, *, keeps_dcs: bool = False) -> None:
-        """Stop a host's services as a shutdown does. Raises ClusterError."""
+        """Stop a host's services cleanly, except for the DCS if ``keeps_dcs`` is set. Raises ClusterError."""
         ...
 
     async def start_services(self, host: str) -> None:
@@ -64,7 +73,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     async def _before_fault(self, targets: Collection[str]) -> None:
-        """Note the services that must run again if one of these hosts boots."""
+        """Record which services must be started again if the coming fault reboots one of the ``targets``."""
         ...
 
     async def before_healing(
@@ -75,5 +84,5 @@ class HasSealedHosts(HasEntryHost, Protocol):
 
 
 def entry_ports(lab: Lab) -> list[int]:
-    """Return the ports of 127.0.0.1 that lead to the cluster's own entry point, if it has one."""
+    """Return the ports on 127.0.0.1 that forward to the cluster's entry point, or [] if it has no entry point."""
     return [published.port for name, published in lab.published.items() if name.startswith(ENTRY_PORT)]

@@ -9,8 +9,8 @@ from outlast.systems.base import Cluster
 
 @runtime_checkable
 class HasSeparateDcs(Protocol):
-    """Runs its DCS on hosts of its own."""
+    """A cluster that runs its DCS on dedicated hosts."""
 
     def dcs_cluster(self) -> Cluster:
-        """Return the DCS as a cluster in the same lab. Raises UnavailableError if it is too small to be tested."""
+        """Return the DCS as a cluster in the same lab. Raises UnavailableError if the DCS is too small to test."""
         ...

@@ -1,4 +1,4 @@
-"""Normalizes the values of settings, so that on equals true and 2s equals 2000 (ms)."""
+"""Normalizes setting values for comparison, so that ``on`` equals ``true`` and ``2s`` equals ``2000`` (ms)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Lets the labs of one cluster share the result of a step that is slow, and the same in each of them.
+"""Caches the result of a slow startup step, such as initdb, for all the labs of one assessment.
 
-The copy is kept in a file without a name, which the assessment holds open. It may contain passwords, and such a file
-cannot be left behind, even by SIGKILL.
+The cache is an anonymous file that the assessment holds open. The content may include passwords, and an anonymous
+file cannot be left behind, even after SIGKILL.
 """
 
 from __future__ import annotations
@@ -14,17 +14,20 @@ from pathlib import Path
 from typing import Final
 
 _NAME_BYTES: Final = 256
-"""The file starts with the copy's name. That is written last, so a copy without a name is incomplete."""
+"""The size of the header at the start of the file, which holds the name of the cached entry.
+
+The header is written last, so an empty name means that the entry is incomplete.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class StartCopy:
-    """The file that holds one copy. It is empty until the first lab has saved one."""
+    """A cache file that holds at most one named entry. It is empty until the first lab saves its result."""
 
     path: Path
 
     def load(self) -> tuple[str, bytes] | None:
-        """Return the copy's name and content, or None if there is none yet."""
+        """Return the name and content of the cached entry, or None if the cache is empty, locked or unreadable."""
         with contextlib.suppress(OSError), self.path.open("rb") as file:
             fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
             if name := file.read(_NAME_BYTES).rstrip(b"\0"):
@@ -32,7 +35,7 @@ class StartCopy:
         return None
 
     def save(self, name: str, content: bytes) -> None:
-        """Keep a copy, unless another lab was quicker or the disk is full."""
+        """Store an entry. Do nothing if another lab has stored or is storing one, or if the write fails."""
         with contextlib.suppress(OSError), self.path.open("r+b") as file:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if file.read(_NAME_BYTES).rstrip(b"\0"):
@@ -45,4 +48,4 @@ class StartCopy:
 
 
 START_COPY: Final[ContextVar[StartCopy | None]] = ContextVar("start_copy", default=None)
-"""Is set for those drills of an assessment that may start from a copy."""
+"""The startup cache for the current drill, or None. It is set only for drills of an assessment that may use it."""

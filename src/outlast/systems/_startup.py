@@ -1,14 +1,17 @@
-"""What a command and a lab that it starts tell each other, apart from the cluster file."""
+"""Information that passes between a command and the lab that it starts, outside the cluster spec."""
 
 from __future__ import annotations
 
 from contextvars import ContextVar
 
 ONLY_OWN_CLIENTS: ContextVar[bool] = ContextVar("only_own_clients", default=False)
-"""Whether new labs have only generated passwords, and only Outlast's own clients will use them."""
+"""Whether new labs have only generated passwords and only Outlast's own libpq clients.
+
+Such a lab can use a cheap password hash, which makes logins faster.
+"""
 
 
 class SkippedStep(str):
-    """A progress line about something that the lab does not start. Even a quiet command shows it."""
+    """A progress message about a startup step that was skipped. It is shown even in quiet mode."""
 
     __slots__ = ()

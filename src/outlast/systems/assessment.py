@@ -1,4 +1,4 @@
-"""What ``outlast assess`` asks a system: which failures to try, and which settings remove a finding."""
+"""The types through which a system supplies ``outlast assess`` with failures to test and with remedies."""
 
 from __future__ import annotations
 
@@ -12,27 +12,32 @@ from outlast.history.assessment import FindingKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureMode:
-    """One experiment of an assessment. Its drill changes no setting of the user's cluster.
+    """A failure that an assessment tests with one drill. The drill changes no setting of the user's cluster.
 
     Attributes:
-        drill: Its ``name`` identifies the failure, and its ``title`` describes it.
+        drill: The drill that injects the failure. Its ``name`` identifies the failure, and its ``title`` describes
+            the failure.
+        origin: Where the failure comes from: the standard set, a known weakness or a simulation.
         tolerated: Whether the cluster should keep its primary, so that a failover is a finding.
-        needs_failover: Whether the fault lasts so long that another node should take over before it is
+        needs_failover: Whether the fault lasts so long that another node should take over before the fault is
             healed.
-        needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "".
-            That explains the outage, but does not excuse it.
-        outlasts_limit: Has no effect, because every fault is held until the clients work again.
-        is_brief: Whether its fault is meant to pass by itself, as a network blip does. It is then healed on time,
-            and the RTO counts from the healing. That also holds for any deliberate stop or overload, and for a
-            sequence of losses.
-        unavoidable: Why its downtime is a remaining risk that does not fail an assessment, or "". That is so only for
-            a weakness that the track record shows no setting to prevent, and for a lone proxy's own host.
-        needs_rto: Has no effect. State a stall that the settings allow as ``extra_outage_s``.
-        unseen_loop_s: How much later the manager might notice the fault, depending on where it is in its
-            loop. Outlast cannot observe that position.
+        needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "". The text
+            explains the outage, but the outage is still a finding.
+        outlasts_limit: Unused, and kept for compatibility.
+        is_brief: Whether the fault is transient, like a network blip. A transient fault is healed on schedule
+            instead of being held until the clients recover, and the RTO counts from the healing. Deliberate stops,
+            overloads, sequences of host losses and simulated failures are treated as transient even without this
+            flag.
+        unavoidable: Why no configuration can prevent this failure's downtime, or "". Such downtime is reported as a
+            remaining risk and does not fail the assessment. Set it only for a known weakness that no setting has
+            prevented in testing, or for the loss of the only proxy's host.
+        needs_rto: Unused, and kept for compatibility. Use ``extra_outage_s`` for a stall that the settings allow.
+        unseen_loop_s: How much later the manager might notice the fault, depending on the phase of its main loop.
+            Outlast cannot observe that phase.
         extra_outage_s: How much longer than an ordinary failover the settings let this outage last. It raises the
-            default limit, but not an RTO that the user specified.
-        assumes: What the lab does for the cluster in this failure in place of the user's own means, or "".
+            default downtime limit, but not an RTO that the user specified.
+        assumes: A description of what the lab does on the user's behalf in this failure, such as restarting a
+            process, or "".
     """
 
     drill: DrillSpec
@@ -51,13 +56,14 @@ class FailureMode:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObservedSymptom:
-    """A confirmed finding, for which a system is asked for remedies.
+    """A confirmed finding of an assessment. It is passed to the system, which proposes remedies.
 
     Attributes:
-        causes: The names of the causes that the run's report gives.
-        rto_s: The user's objective, if one was stated.
-        _outlasted_failover: Whether the outage went on for good, although another node had been promoted.
-        _is_untestable: Whether no run will try a remedy, so that only one for the identified cause may be offered.
+        causes: The names of the causes that the run's report identifies.
+        rto_s: The user's recovery time objective, or None if the user did not specify one.
+        _outlasted_failover: Whether the outage never ended, although another node had been promoted.
+        _is_untestable: Whether remedies cannot be verified by a run. The system may then propose only remedies for
+            the identified cause.
     """
 
     kind: FindingKind
@@ -77,7 +83,8 @@ class Remedy:
     Attributes:
         settings: The new values, keyed by the cluster file keys that ``--set`` accepts.
         cost: What the user gives up by making the change.
-        _erases_data: Whether it does, so that the review's corrections must have failed without it first.
+        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggests
+            corrections, such a remedy is tried only after an attempt without it has failed.
     """
 
     settings: Mapping[str, object]

@@ -1,8 +1,8 @@
 """The interface of a running cluster, and its optional capabilities. ``system.py`` defines how one is deployed.
 
-``Cluster`` is deliberately small. Anything that only some systems can do is a capability with its own
-Protocol; ``probes.py`` defines more of them. A drill requires a capability by name (see ``CAPABILITIES``),
-and is skipped with that reason on a cluster that lacks it.
+``Cluster`` is deliberately small. Anything that only some systems can do is a capability with its own Protocol;
+``probes.py`` defines more of them. A drill requires a capability by name (see ``CAPABILITIES``). The drill is
+skipped on a cluster that lacks the capability.
 
 The design follows Jepsen's db.clj: a minimal protocol and optional extras.
 """
@@ -43,9 +43,10 @@ class Role(StrEnum):
 class NodeView:
     """A node's state at one moment.
 
-    ``address`` and ``port`` are inside the lab, and ``published_port`` is on 127.0.0.1. ``state`` is the manager's
-    term, such as ``streaming``. ``lsn`` is in bytes, or 0 if unknown. The lag figures and ``sync`` come from the
-    primary's pg_stat_replication, and are None if it has none.
+    ``address`` and ``port`` are inside the lab, and ``published_port`` is on 127.0.0.1. ``state`` is the cluster
+    manager's name for the state, such as ``streaming``. ``lsn`` is the log position (in bytes for PostgreSQL), and
+    is None or 0 if it is unknown. For PostgreSQL, the lag fields and ``sync`` come from the primary's
+    pg_stat_replication, and are None if that view has no row for the node.
     """
 
     name: str
@@ -69,9 +70,13 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class RouteView:
-    """How clients connect to a role. A run's clients use the name ``KIND-primary`` or ``KIND-standby``.
+    """An endpoint through which clients reach the primary or the standbys.
 
-    ``dsn`` works inside the lab and has no password. ``published_port`` is its port on 127.0.0.1, or None.
+    Attributes:
+        name: The route's name. A run's clients use the routes ``KIND-primary`` and ``KIND-standby``.
+        kind: The type of route, such as libpq or haproxy.
+        dsn: The connection string, without a password. It works inside the lab.
+        published_port: The route's port on 127.0.0.1, or None if it is not published.
     """
 
     name: str
@@ -92,7 +97,10 @@ class HealthCheck:
 class ClusterView:
     """A cluster's state at one moment.
 
-    ``ready`` means healthy; otherwise ``missing`` gives the reason. ``paused`` means that its manager is paused.
+    Attributes:
+        ready: Whether the cluster is healthy.
+        missing: Why the cluster is not healthy, or "" if it is.
+        paused: Whether the cluster manager's automatic actions are paused.
     """
 
     ready: bool
@@ -129,7 +137,7 @@ class OutageModel:
 
 
 Progress = Callable[[str], None]
-"""Receives a short line for each step of a long operation."""
+"""A callback that receives a short message for each step of a long operation."""
 
 
 class Cluster(Protocol):
@@ -137,20 +145,20 @@ class Cluster(Protocol):
 
     @property
     def lab(self) -> Lab:
-        """The lab it runs in."""
+        """The lab that the cluster runs in."""
         ...
 
     spec: ClusterSpec
-    """Its settings, including changes made since it started."""
+    """The cluster's settings, including changes made since it started."""
 
     @property
     def credentials(self) -> Credentials:
-        """Its users' passwords."""
+        """The passwords of the cluster's users."""
         ...
 
     @property
     def model(self) -> OutageModel:
-        """The downtime that its settings imply."""
+        """The downtime that the cluster's settings imply."""
         ...
 
     async def view(self) -> ClusterView:
@@ -164,7 +172,7 @@ class Cluster(Protocol):
 
 @runtime_checkable
 class HasPrimary(Protocol):
-    """Has one node that takes writes."""
+    """A cluster in which one node accepts writes."""
 
     async def primary(self) -> str | None:
         """Return the primary's name, or None if there is no primary."""
@@ -173,7 +181,7 @@ class HasPrimary(Protocol):
 
 @runtime_checkable
 class HasServers(Protocol):
-    """Has PostgreSQL servers that Outlast can connect to directly, bypassing routes and network faults."""
+    """A cluster of PostgreSQL servers that Outlast can connect to directly, bypassing routes and network faults."""
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
@@ -184,7 +192,7 @@ class HasServers(Protocol):
 
 @runtime_checkable
 class HasMembers(Protocol):
-    """Has non-SQL members that can be probed individually."""
+    """A non-SQL cluster whose members can be probed individually."""
 
     async def node_view(self, node: str) -> NodeView:
         """Return a member's state. An unreachable member is reported as unhealthy."""
@@ -193,7 +201,7 @@ class HasMembers(Protocol):
 
 @runtime_checkable
 class HasContents(Protocol):
-    """Has non-SQL members that report their contents, so that replicas can be compared."""
+    """A non-SQL cluster whose members report their contents, so that replicas can be compared."""
 
     async def position(self) -> int:
         """Return the commit position. Raises ClusterError if there is no leader."""
@@ -206,7 +214,7 @@ class HasContents(Protocol):
 
 @runtime_checkable
 class HasKeys(Protocol):
-    """Is a key-value store that can be read and written through any member."""
+    """A key-value store that can be read and written through any member."""
 
     async def put_key(self, node: str, key: str, value: str) -> None:
         """Write a key through a member. Raises ClusterError on a refusal or a timeout."""
@@ -219,7 +227,7 @@ class HasKeys(Protocol):
 
 @runtime_checkable
 class Killable(Protocol):
-    """Has named processes that can be killed."""
+    """A cluster with named processes that faults can kill."""
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return the names of a node's processes, such as patroni and postgres, with the manager first."""
@@ -232,7 +240,7 @@ class Killable(Protocol):
 
 @runtime_checkable
 class Switchable(Protocol):
-    """Can move its primary on demand."""
+    """A cluster that can change its primary on demand."""
 
     async def switchover(self, target: str | None) -> str:
         """Switch over from a healthy primary to ``target``, and return the new primary's name.
@@ -248,7 +256,7 @@ class Switchable(Protocol):
 
 @runtime_checkable
 class Promotable(Protocol):
-    """Can report why a standby would not be promoted."""
+    """A cluster that can report why a standby would not be promoted."""
 
     async def obstacles(self) -> Mapping[str, str]:
         """Return a short reason for each standby that the manager would not promote now."""
@@ -257,7 +265,7 @@ class Promotable(Protocol):
 
 @runtime_checkable
 class HasCandidates(Protocol):
-    """Knows which nodes may become primary, and can change that while it runs."""
+    """A cluster that can report and change, while it runs, which nodes may become primary."""
 
     async def is_candidate(self, node: str) -> bool:
         """Return whether the manager may promote a node. Raises ClusterError if that is unknown."""
@@ -270,7 +278,7 @@ class HasCandidates(Protocol):
 
 @runtime_checkable
 class Restartable(Protocol):
-    """Can restart one server cleanly."""
+    """A cluster that can restart one server cleanly."""
 
     async def restart(self, node: str) -> None:
         """Restart a node's server through its manager. Raises ClusterError when that fails."""
@@ -283,7 +291,7 @@ class Restartable(Protocol):
 
 @runtime_checkable
 class Configurable(Protocol):
-    """Can change settings of its PostgreSQL servers while they run."""
+    """A cluster that can change the settings of its PostgreSQL servers while they run."""
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
         """Set validated postgresql.conf parameters on every running node, and reload them.
@@ -295,7 +303,7 @@ class Configurable(Protocol):
 
 @runtime_checkable
 class Reseedable(Protocol):
-    """Can replace a standby's data by a new copy of the primary's."""
+    """A cluster that can replace a standby's data with a new copy of the primary's data."""
 
     async def reseed(self, node: str) -> None:
         """Replace all data of a node, whether or not its server is running, and wait until it streams again.
@@ -307,13 +315,17 @@ class Reseedable(Protocol):
 
 @runtime_checkable
 class Resizable(Protocol):
-    """Can add and remove nodes while it runs.
+    """A cluster that can add and remove nodes while it runs.
 
-    Both operations update ``spec``. The caller saves it before a node is created and after one is removed.
+    The caller adds a new node to ``spec`` and saves the spec before it calls ``add_node``. ``remove_node`` updates
+    ``spec`` itself, and the caller saves the spec afterwards.
     """
 
     async def add_node(self, node: NodeSpec) -> None:
-        """Create a node's host, and wait until it streams. A retry resumes. Raises ClusterError or HostError."""
+        """Create a node and its host, and wait until the node streams. Raises ClusterError or HostError.
+
+        Calling this again after a failure resumes the operation.
+        """
         ...
 
     async def remove_node(self, node: str) -> None:
@@ -326,13 +338,13 @@ class Resizable(Protocol):
 
 @runtime_checkable
 class Maintainable(Protocol):
-    """Can stop a node for maintenance, without its manager or Outlast starting it again."""
+    """A cluster that can stop a node for maintenance, so that neither its manager nor Outlast restarts the node."""
 
     async def set_maintenance(self, node: str, on: bool) -> None:
         """Stop a standby cleanly for maintenance, or start it again and wait until it streams.
 
-        Meanwhile its state is ``maintenance``, and both ``ready`` and ``start_node`` ignore it. For the primary, this
-        raises ClusterError and changes nothing.
+        During maintenance, the node's state is ``maintenance``, and both ``ClusterView.ready`` and ``start_node``
+        ignore the node. For the primary, this raises ClusterError and changes nothing.
         """
         ...
 
@@ -343,7 +355,7 @@ class Maintainable(Protocol):
 
 @runtime_checkable
 class Pausable(Protocol):
-    """Has a manager whose automatic actions can be paused."""
+    """A cluster whose manager's automatic actions can be paused."""
 
     async def set_paused(self, on: bool) -> None:
         """Pause or resume the manager, and wait until every reachable node has the change. Raises ClusterError."""
@@ -352,7 +364,7 @@ class Pausable(Protocol):
 
 @runtime_checkable
 class HasLeaderRecord(Protocol):
-    """Records the intended leader in a consensus store or a monitor."""
+    """A cluster that records its intended leader in a consensus store or a monitor."""
 
     async def leader_record(self) -> str | None:
         """Return the recorded leader, or None. Raises OSError if the store or monitor does not answer."""
@@ -361,7 +373,7 @@ class HasLeaderRecord(Protocol):
 
 @runtime_checkable
 class OperatedByHand(Protocol):
-    """Needs an operator for some tasks, such as failing over without a manager or rejoining a former primary."""
+    """A cluster that needs an operator for some tasks, such as failing over or rejoining a former primary."""
 
     async def operate(self, say: Progress) -> None:
         """Act as the operator until cancelled, and report each action to ``say``.
@@ -373,9 +385,9 @@ class OperatedByHand(Protocol):
 
 @runtime_checkable
 class HasHealthChecks(Protocol):
-    """Has nodes that report their role to a load balancer over HTTP.
+    """A cluster whose nodes report their role to a load balancer over HTTP.
 
-    Without this capability, a helper program of Outlast's queries the servers instead.
+    Without this capability, Outlast runs a helper program that queries the servers for their roles.
     """
 
     def health_check(self, role: Role) -> HealthCheck:
@@ -385,7 +397,7 @@ class HasHealthChecks(Protocol):
 
 @runtime_checkable
 class HasRoutes(Protocol):
-    """Provides its own load balancers, as services in its spec."""
+    """A cluster that provides its own load balancers, as services in its spec."""
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return the routes through those load balancers."""
@@ -394,7 +406,7 @@ class HasRoutes(Protocol):
 
 @runtime_checkable
 class HasConsensus(HasLeaderRecord, Protocol):
-    """Keeps its leadership in a consensus store."""
+    """A cluster that keeps its leader lock in a consensus store."""
 
     async def dcs_leader(self) -> str | None:
         """Return the node that leads the consensus store, or None if it has no leader."""
@@ -403,7 +415,7 @@ class HasConsensus(HasLeaderRecord, Protocol):
 
 @runtime_checkable
 class HasMonitor(Protocol):
-    """Has a monitor, which assigns the nodes' roles and holds no user data."""
+    """A cluster with a monitor node, which assigns the other nodes' roles and holds no user data."""
 
     @property
     def monitor_node(self) -> str:
@@ -418,7 +430,7 @@ class HasMonitor(Protocol):
 
 @runtime_checkable
 class HasLogs(Protocol):
-    """Has logs that the user can read."""
+    """A cluster with logs that the user can read."""
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return a node's logs by name."""
@@ -447,4 +459,4 @@ CAPABILITIES: Final[Mapping[str, type]] = {
     "has-logs": HasLogs,
     "operated-by-hand": OperatedByHand,
 }
-"""Capabilities by the name a drill's ``needs`` uses."""
+"""Maps each name that a drill may list in ``needs`` to the protocol of that capability."""

@@ -42,7 +42,10 @@ def program_of(spec: ClusterSpec, name: str) -> str:
 
 
 def builds_in_use(spec: ClusterSpec) -> list[str]:
-    """Return the names in ``bin`` that this cluster runs. A suite passes the same ``bin`` to every system."""
+    """Return the programs in ``bin`` that this cluster runs.
+
+    ``bin`` may list other programs too, because a suite passes the same ``bin`` to every system.
+    """
     if not spec.bin:
         return []
     kind = system(spec.system)

@@ -44,7 +44,7 @@ class ConsensusCluster(MemberCluster):
         await self.start_server(node)
 
     async def dcs_leader(self) -> str | None:
-        """Return the leader: the members are their own consensus store."""
+        """Return the leader, because the cluster is its own consensus store."""
         return await self.primary()
 
     async def leader_record(self) -> str | None:
@@ -87,7 +87,8 @@ class ConsensusCluster(MemberCluster):
         try:
             await self.transfer(self.node(leader), self.node(to))
         except OSError as error:
-            # A leader that is alive answers only once the transfer has finished.
+            # A live leader responds only after the transfer, so a timeout from a live leader means a stalled
+            # transfer.
             if isinstance(error, TimeoutError) and await self._look(self.node(leader)) is not None:
                 raise StalledError(f"{leader} did not finish transferring leadership to {to}") from error
             raise ClusterError(f"{leader} did not respond: {error}") from error

@@ -1,6 +1,6 @@
 """Compares the settings that a lab renders for a program with the program's own defaults.
 
-Systems and services supply both through their ``rendered_settings`` method.
+Systems and services supply the lab's settings and the defaults through their ``rendered_settings`` method.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class DefaultsTable:
         failover: The settings that affect a failover, the most important first.
         wiring: A regular expression for the names of settings that every installation must set, such as
             addresses, paths and logins. They are not reported as differences.
-        rank: Programs of a lower rank are listed first.
+        rank: The program's position in the report; lower ranks are listed first.
     """
 
     program: str
@@ -40,7 +40,13 @@ class DefaultsTable:
 
 @dataclass(frozen=True, slots=True)
 class RenderedSettings:
-    """The settings that a lab gives a program. ``stated`` names those that the user set."""
+    """The settings with which a lab runs a program.
+
+    Attributes:
+        table: The program's defaults.
+        values: The lab's value of each setting, by name.
+        stated: The names of the settings that the user configured explicitly.
+    """
 
     table: DefaultsTable
     values: Mapping[str, str]
@@ -69,7 +75,7 @@ class RenderedSettings:
 
 
 def same_value(one: str, other: str) -> bool:
-    """Return whether two values mean the same, as on and true do, or 2s and 2000 (ms)."""
+    """Return whether two setting values are equivalent, such as ``on`` and ``true``, or ``2s`` and ``2000`` (ms)."""
     return normalized_value(one) == normalized_value(other)
 
 

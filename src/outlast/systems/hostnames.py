@@ -10,7 +10,7 @@ from outlast.hosts.agent import resolver
 from outlast.hosts.base import Host, Program
 
 DNS: Final = "dns"
-"""The kind of service that resolves the names."""
+"""The kind of the service that resolves the members' host names."""
 MOUNT_TIMEOUT_S: Final = 10.0
 
 

@@ -38,7 +38,7 @@ class Dialer(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Secured:
-    """A ``Dialer`` for servers that use TLS if the lab has TLS enabled."""
+    """A ``Dialer`` that makes ``request`` use TLS, if the lab has TLS enabled."""
 
     lab: Lab
 
@@ -141,7 +141,7 @@ class HttpConnection:
         return b"".join(parts)
 
     def close(self) -> None:
-        self._writer.transport.abort()  # a clean TLS shutdown would wait for the server
+        self._writer.transport.abort()  # abort, because a clean TLS shutdown would wait for the server
 
 
 _IDLE: Final[ContextVar[dict[tuple[Dialer | None, str, int], HttpConnection]]] = ContextVar("idle")

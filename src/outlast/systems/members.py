@@ -1,8 +1,8 @@
 """Base classes for non-SQL systems whose members can each be probed for their role and position.
 
-They suit a primary with replicas, such as Redis with Sentinel. ``consensus.py`` extends them for groups that
-elect a leader. A cluster class defines ``ask`` and ``start_process``, and its system needs only a name and
-that class.
+These classes suit a primary with replicas, such as Redis with Sentinel. ``consensus.py`` extends them for groups
+that elect a leader. A ``MemberCluster`` subclass defines ``ask`` and ``start_process``. The matching
+``MemberSystem`` subclass needs only ``name`` and ``cluster_type``.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ class MemberLook:
     """The result of a probe: what a member reports about itself.
 
     Attributes:
-        leader: The name of the node that it follows. This is its own name if it is the primary, and "" if it
-            knows of no leader.
+        leader: The name of the node that the member follows. This is the member's own name if it is the primary,
+            and "" if it knows of no leader.
         term: A number that grows with every change of primary. Reports show it as the timeline.
-        committed: The newest position that it knows to be committed. Reports show it as the LSN.
-        position: The newest position that it has applied.
+        committed: The newest log position that the member knows to be committed. Reports show it as the LSN.
+        position: The newest log position that the member has applied.
         state: The system's own name for the member's state.
         trouble: Why the member is unhealthy, or "" if it is healthy.
     """
@@ -61,7 +61,7 @@ class MemberCluster(ABC):
     Attributes:
         process: The name of the server's process.
         managers: The names of other processes on each node, such as a sentinel.
-        port: Where the server listens.
+        port: The port on which the server listens.
         majority_commits: Whether a write is acknowledged only when a majority has it.
         lag_max: How many positions a replica may be behind in a healthy cluster.
     """
@@ -147,7 +147,7 @@ class MemberCluster(ABC):
     # Processes
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return the names of a node's processes, its server last."""
+        """Return the names of a node's processes, with the server last."""
         return (*self.managers, self.process)
 
     async def process_ids(self, node: str, process: str) -> list[int]:
@@ -162,7 +162,7 @@ class MemberCluster(ABC):
                 await self.start_process(self.node(node), process)
 
     async def started_at(self, node: str) -> str | None:
-        """Return the pid of a member's server on its host, or None if it is not running."""
+        """Return "pid N" for a member's server as a stand-in for its start time, or None if it is not running."""
         pids = await self.process_ids(node, self.process) if self.lab.hosts[node].is_on else []
         return f"pid {pids[0]}" if pids else None
 
@@ -236,7 +236,7 @@ class MemberSystem(System[MemberClusterT]):
         return self.cluster_type(lab, spec, credentials.load(lab.folder))
 
     async def configure(self, cluster: MemberClusterT) -> None:
-        """Write the members' files. It is called once, when all hosts exist and no process runs."""
+        """Write the members' configuration files. Called once, after the hosts are created and before they run."""
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> MemberClusterT:
         """Start all members on a fresh lab, and return once the cluster takes writes."""
@@ -263,7 +263,7 @@ class MemberSystem(System[MemberClusterT]):
 
 
 def newest_leader(looks: Mapping[str, MemberLook | None]) -> str | None:
-    """Return the member that reports itself as the leader; of several, the one with the newest term."""
+    """Return the member that reports itself as the leader. If several do, return the one with the newest term."""
     leading = {name: look.term for name, look in looks.items() if look is not None and look.leader == name}
     return max(leading, key=lambda name: leading[name], default=None)
 

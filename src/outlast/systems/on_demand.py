@@ -1,4 +1,4 @@
-"""Lazily imported class attributes, so that a drill does not load a system's code for export or doctor."""
+"""Lazily imported class attributes, so that a drill does not import code that only export or doctor needs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ class _OnDemand:
 
 
 def on_demand(reference: str) -> Any:
-    """Return a class attribute that imports its value when it is read. A function gets no ``self``.
+    """Return a class attribute that imports its value when it is read.
+
+    If the value is a function, it is not bound, so it receives no ``self``.
 
     Args:
         reference: ``"module:attribute"``. A module that starts with a dot is relative to the class's package.

@@ -1,8 +1,8 @@
 """Controls and records the operator actions that Outlast performs on a cluster automatically.
 
-Code that helps a cluster calls ``allows`` first and ``record`` afterwards. Both use files in the lab's
-directory or, for a script that runs on a host, in the host's directory. They therefore also cover
-``outlast heal`` in another terminal.
+Code that performs an operator action calls ``allows`` first and ``record`` afterwards. Both functions use files in
+the lab's directory or, for a script that runs on a host, in the host's directory. They therefore also work in other
+processes, such as ``outlast heal`` in another terminal.
 
 A run's restrictions apply only while the run holds the lock file next to them, so they end if the run is
 killed. Pgpool-II's scripts import this module on every call, so it must stay small.
@@ -79,7 +79,7 @@ def restrictions_in(folder: Path) -> Restrictions:
 
 
 def allows(folder: Path, action: OperatorActionName, node: str = "") -> bool:
-    """Return whether an action may be taken now, for node if one is given."""
+    """Return whether an operator action is currently allowed, on ``node`` if a node is given."""
     restrictions = restrictions_in(folder)
     return action not in restrictions.off and node not in restrictions.stopped
 
@@ -91,7 +91,7 @@ def record(
     detail: str,
     at_ns: int | None = None,
 ) -> None:
-    """Record an action that began at at_ns, by default now."""
+    """Append an operator action to the log. ``at_ns`` is its monotonic start time, which defaults to now."""
     entry = OperatorAction(now_ns() if at_ns is None else at_ns, action, node, detail)
     with (folder / ACTIONS_FILE).open("a") as file:
         file.write(json.dumps(asdict(entry)) + "\n")
@@ -99,9 +99,9 @@ def record(
 
 @contextlib.contextmanager
 def recording(folder: Path, action: OperatorActionName, node: str) -> Iterator[list[str]]:
-    """Record the steps that a with block appends to the yielded list as one action, even if the block fails.
+    """Yield a list of step descriptions, and record the steps as one action when the block ends or fails.
 
-    A block that appends nothing did nothing, and leaves no record.
+    Nothing is recorded if the list stays empty.
     """
     at_ns, steps = now_ns(), list[str]()
     try:
@@ -116,14 +116,14 @@ def recording(folder: Path, action: OperatorActionName, node: str) -> Iterator[l
 
 
 def recorded(folders: Iterable[Path], since_ns: int) -> tuple[OperatorAction, ...]:
-    """Return the actions recorded in folders that began at since_ns or later, in order of time."""
+    """Return the actions recorded in ``folders`` that began at or after ``since_ns``, in chronological order."""
     actions = []
     for folder in folders:
         with contextlib.suppress(OSError):  # no action yet, or a host's disk is gone
             for line in (folder / ACTIONS_FILE).read_text(errors="replace").splitlines():
                 with contextlib.suppress(ValueError):  # a line may be truncated by a power loss
                     actions.append(OperatorAction(**json.loads(line)))
-    until_ns = now_ns()  # a later time is from before the machine's last boot
+    until_ns = now_ns()  # a monotonic time in the future must be from before the last reboot
     return tuple(
         sorted(
             (action for action in actions if since_ns <= action.at_ns <= until_ns),

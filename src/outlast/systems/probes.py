@@ -1,4 +1,4 @@
-"""Capabilities with which a cluster probes its own nodes for the observer, for health checks and for faults."""
+"""Capabilities that let a cluster probe its own nodes, for observation, health checks and fault verification."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class ObservationSink(Protocol):
 
 @runtime_checkable
 class Observable(Protocol):
-    """Probes its own nodes during a run. A cluster without this capability is observed through ``view``."""
+    """A cluster that probes its own nodes during a run. Other clusters are observed by polling ``view``."""
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Report a node's state until cancelled. A node that does not answer is reported without a role."""
@@ -45,7 +45,7 @@ class Observable(Protocol):
 
 @runtime_checkable
 class ConfirmsHealth(Protocol):
-    """Can test that replication works. A cluster without this capability is healthy when its view is ready."""
+    """A cluster that can test that replication works. Other clusters count as healthy if their view is ready."""
 
     async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
         """Describe a node that is not receiving the primary's current writes, or return "" if all nodes are.
@@ -58,7 +58,7 @@ class ConfirmsHealth(Protocol):
 
 @runtime_checkable
 class TellsTime(Protocol):
-    """Has servers that report their wall clock, so that Outlast can verify that a clock fault took effect."""
+    """A cluster whose servers report their wall clock, so that Outlast can verify that a clock fault took effect."""
 
     async def wall_clock_s(self, node: str) -> float:
         """Return the time of a node's server, in seconds since the epoch. Raises HostError."""
@@ -69,7 +69,8 @@ def observation_of(view: NodeView, durability: str, *, synced: bool) -> NodeObse
     """Convert a node's view to an observation with the current time.
 
     Args:
-        durability: What a commit waits for. It is recorded only if the node is the primary.
+        durability: The commit mode, such as "sync" or "async". It is recorded only if the node is the primary.
+        synced: Whether the node runs with fsync enabled.
     """
     if not view.healthy:
         return NodeObservation(now_ns(), view.name, "node", "", 0, 0, view.state)

@@ -1,4 +1,4 @@
-"""Finds the programs that PyPI does not provide. Plugins list them, with their Debian packages, as ``programs``."""
+"""Finds programs that PyPI does not provide. Plugins list them in ``Plugin.programs`` with their Debian packages."""
 
 from __future__ import annotations
 
@@ -16,11 +16,14 @@ from outlast.timeout_scaling import scaled
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")
-"""The directories to search after PATH. An ordinary user's PATH often lacks those that contain daemons."""
+"""The directories to search after PATH, because an ordinary user's PATH often lacks the daemons' directories."""
 
 
 PROGRAMS: Final[Registry[MachineProgram]] = Registry("programs", MachineProgram)
-"""What ``outlast doctor`` looks for, by name. ``make systems`` installs the packages of the built-in plugins."""
+"""The programs that ``outlast doctor`` checks for, by name.
+
+``make systems`` installs the packages that the built-in plugins list here.
+"""
 
 
 def program(name: str, image: str | None = None) -> str:

@@ -52,5 +52,8 @@ def unknown_system(name: str) -> UnavailableError:
 
 
 def is_external(spec: ClusterSpec) -> bool:
-    """Return whether the user runs this cluster. Its spec then holds its nodes' names, and none of its settings."""
+    """Return whether the cluster is an existing one that Outlast attaches to.
+
+    The spec of such a cluster holds the names of its nodes, but none of its settings.
+    """
     return spec.system not in SYSTEMS and adopter(spec.system) is not None

@@ -11,15 +11,18 @@ from outlast.history.history import Said
 SESSION_RATE_PER_S: Final = 5.0
 """The default rate of operations for a session that a cluster pins to a node."""
 SESSION_QUERY_TIMEOUT_S: Final = 60.0
-"""A pinned session waits out a stalled commit, because the node may refuse a new connection by then."""
+"""The query timeout of a session that is pinned to a node, in seconds.
+
+It is long so that the session outlasts a stalled commit, because the node may refuse a new connection by then.
+"""
 
 
 @runtime_checkable
 class PinsSessions(Protocol):
-    """Adds a long-lived session on each node to every workload, unless the drill sets ``pinned: off``.
+    """A cluster that adds a long-lived session on each node to every workload, unless a drill sets ``pinned: off``.
 
-    Once the shared address points to a new primary, only these sessions can reveal that the old primary still
-    commits.
+    After the shared address has moved to a new primary, only these sessions can reveal that the old primary still
+    accepts commits.
     """
 
     @property
@@ -30,12 +33,13 @@ class PinsSessions(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class CollectedLogs:
-    """What a cluster adds to a run beside its log files.
+    """The orchestrator events and notes that a cluster contributes to a run, in addition to its log files.
 
     Attributes:
-        events: What the orchestrator reported about the nodes, in time order. ``log`` holds the type and the reason.
-        notes: What a reader of the report must know, such as a log that could not be read.
-        system: The system whose log rules fit the logs, or "".
+        events: The orchestrator's events about the nodes, in time order. The ``log`` field of an event holds its
+            type and reason.
+        notes: Caveats for the report, such as a log that could not be read.
+        system: The name of the system whose log rules apply to the logs, or "".
     """
 
     events: tuple[Said, ...] = ()
@@ -45,7 +49,7 @@ class CollectedLogs:
 
 @runtime_checkable
 class CollectsLogs(Protocol):
-    """Copies its nodes' logs from elsewhere into the files of ``HasLogs``. Reports show them."""
+    """A cluster that copies its nodes' remote logs to the local files that ``HasLogs.log_files`` returns."""
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
         """Return the events since a monotonic time. The call has a timeout, and reports any failure as a note."""
@@ -54,7 +58,7 @@ class CollectsLogs(Protocol):
 
 @runtime_checkable
 class IsRelayed(Protocol):
-    """Is reached through a relay that Outlast runs. A failure of the relay is not a failure of the cluster."""
+    """A cluster that is reached through a relay that Outlast runs. A relay failure is not a cluster failure."""
 
     def route_trouble(self, since_ns: int) -> str:
         """Describe how the relay has failed since a monotonic time, or return "" if it has not."""

@@ -1,6 +1,6 @@
 """Safety capabilities for a cluster that belongs to the user, as opposed to a lab that Outlast created.
 
-A lab has none of them, because anything may be done to it. The functions at the end of this module use a
+A lab has none of these capabilities, because a lab is disposable. The functions at the end of this module use a
 capability if the cluster has it, and otherwise apply no restriction.
 """
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @runtime_checkable
 class GuardsFaults(Protocol):
-    """Decides which faults may be injected, and how."""
+    """A cluster that controls which faults may be injected, and how."""
 
     def guard(self, kind: Fault) -> Fault:
         """Wrap a fault so that it refuses injections that are not allowed. Wrapping it again has no effect."""
@@ -31,7 +31,7 @@ class GuardsFaults(Protocol):
 
 @runtime_checkable
 class HasSafetyLimits(Protocol):
-    """Limits what a run may do."""
+    """A cluster that limits what a run may do."""
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Return the drill, adjusted to the limits. Raises UnavailableError if it is not allowed to run."""
@@ -44,7 +44,10 @@ class HasSafetyLimits(Protocol):
 
 @runtime_checkable
 class Reservable(Protocol):
-    """Can be used by only one command at a time. Outlast's faults and tables are removed when the command ends."""
+    """A cluster that only one command may use at a time.
+
+    Outlast's faults and tables are removed when the command ends.
+    """
 
     def reserve(self, *, faults: bool) -> contextlib.AbstractAsyncContextManager[None]:
         """Reserve the cluster for a ``with`` block, and clean up regardless of how the block ends.
@@ -59,13 +62,13 @@ class Reservable(Protocol):
         ...
 
     def unreachable_machines(self) -> Sequence[str]:
-        """Return a message for each machine on which the reservation can neither inject nor undo faults."""
+        """Return a message for each machine on which faults can be neither injected nor undone."""
         ...
 
 
 @runtime_checkable
 class ConfinesLoad(Protocol):
-    """Holds the user's data, so it confines workloads to a separate schema and decides how their clients connect."""
+    """A cluster that holds real data, so it confines workloads to a schema and controls how clients connect."""
 
     @property
     def load_schema(self) -> str:
@@ -91,7 +94,7 @@ class ConfinesLoad(Protocol):
         ...
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:
-        """Return one connection string for each machine that runs clients, as that machine must use it."""
+        """Return the connection string for each machine that runs clients, adapted to work from that machine."""
         ...
 
     def pinned_dsn(self, node: str) -> str:
@@ -101,7 +104,7 @@ class ConfinesLoad(Protocol):
 
 @runtime_checkable
 class ExaminesItself(Protocol):
-    """Has read-only checks that replace those of ``outlast doctor --lab``, which assume a lab."""
+    """A cluster with its own read-only checks, which replace the lab checks of ``outlast doctor --lab``."""
 
     async def examine(self) -> list[Diagnosis]:
         """Return what each check found."""
@@ -120,7 +123,7 @@ async def within_limits(cluster: Cluster, recordings: Path, work: Coroutine[Any,
 
 @contextlib.asynccontextmanager
 async def in_use(cluster: Cluster, *, faults: bool = True) -> AsyncIterator[Cluster]:
-    """Reserve a cluster for a with block, if it needs that. See ``Reservable.reserve``."""
+    """Reserve the cluster for a ``with`` block if it is ``Reservable``. See ``Reservable.reserve``."""
     async with (
         cluster.reserve(faults=faults) if isinstance(cluster, Reservable) else contextlib.nullcontext()
     ):

@@ -17,26 +17,28 @@ from outlast.unavailable import MayBeUnavailable
 
 
 class Service(MayBeUnavailable[ClusterSpec], ABC):
-    """A kind of service. It is stateless, and ``unavailable_reason`` returns why it cannot run with a cluster.
+    """A kind of service, such as HAProxy. An instance is stateless and serves every cluster.
+
+    ``unavailable_reason`` returns why the service cannot run with a given cluster.
 
     Attributes:
-        kind: Its name in a cluster file.
-        role: The role that ``status`` shows for it.
-        owner: The system that it belongs to, or None if it works with any system.
-        ports: The ports that it listens on, by purpose. The purpose "" is the main port. Each port is
+        kind: The service's ``kind`` in a cluster file.
+        role: The role that ``outlast status`` shows for the service.
+        owner: The system that the service belongs to, or None if the service works with any system.
+        ports: The ports that the service listens on, by purpose. The purpose "" is the main port. Each port is
             published as NAME or NAME/PURPOSE.
-        processes: The names of its processes in the order in which they start, with its server last.
-        logs: Its logs by name, as paths relative to its host's directory.
-        page: The path of a web page on its main port for the user to open. That port is published under the
-            same number if the number is free.
-        relays_tls: Whether clients make TLS connections to the nodes through its address, so that the nodes'
-            certificates must include that address.
-        runs_operator_scripts: Whether scripts on its host perform operator actions, so that they need a run's
-            restrictions.
-        examinations: The checks that ``outlast doctor --lab`` runs in a lab with this service, by display
-            name.
-        monitors: Whether it is part of the monitoring that a suite with ``watched`` adds to its clusters.
-        builds: The names in a cluster's ``bin`` that only this service runs.
+        processes: The names of the service's processes in start order, with the server last.
+        logs: The paths of the service's logs by name, relative to its host's directory.
+        page: The URL path of a web page on the main port, or None. That port is published under the same number if
+            the number is free.
+        relays_tls: Whether clients make TLS connections to the nodes through the service's address, so that the
+            nodes' certificates must include that address.
+        runs_operator_scripts: Whether scripts on the service's host perform operator actions. A run then writes its
+            restrictions on these actions to that host too.
+        examinations: The checks that ``outlast doctor --lab`` runs in a lab with this service, by display name.
+        monitors: Whether the service is part of the monitoring stack that a suite's ``watched`` option adds to its
+            clusters.
+        builds: The programs in a cluster's ``bin`` setting that only this service runs.
     """
 
     kind: str
@@ -68,11 +70,11 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         """Return whether the service is working now."""
 
     def page_line(self, cluster: Cluster, service: ServiceSpec, url: str) -> str:
-        """Return the line that ``up`` and ``status`` print for its page."""
+        """Return the line that ``outlast up`` and ``outlast status`` print for the service's web page."""
         return f"{service.kind}: {url}"
 
     def rendered_settings(self, spec: ClusterSpec, service: ServiceSpec) -> Sequence[RenderedSettings]:
-        """Return the settings that a lab gives it. A report lists those that differ from the defaults."""
+        """Return the service's settings in a lab. A report lists the settings that differ from the defaults."""
         return ()
 
 

@@ -22,7 +22,7 @@ class SimulatedRun:
     """The result of a drill in virtual time. The figures have the same meaning as in the report of a real run.
 
     Attributes:
-        has_primary: Whether exactly one node accepted writes at the end of the drill's recovery time.
+        has_primary: Whether exactly one node accepted writes at the end of the drill's recovery period.
         not_rejoined: The nodes that were up at that time but did not follow the primary.
         leaderless_s: The longest period without a primary during which no fault was active.
         events: Faults, heals and changes of role or leadership, in order.
@@ -54,17 +54,20 @@ class Simulator(Protocol):
 
     @property
     def faults(self) -> tuple[TimelineEntry, ...]:
-        """One entry for each modelled fault and action, with parameters and a typical target. Ignore the times."""
+        """A sample timeline entry, with parameters and a typical target, for each modelled fault and action.
+
+        The times in the entries have no meaning.
+        """
         ...
 
     @property
     def not_modelled(self) -> tuple[str, ...]:
-        """What the model leaves out."""
+        """Descriptions of the behaviour that the model does not simulate."""
         ...
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """The settings of this cluster that depend on something which is not modelled."""
+        """Warnings about settings of this cluster whose effects the model does not simulate."""
         ...
 
     def run(self, drill: DrillSpec, seed: int, *, log: bool = False) -> SimulatedRun:

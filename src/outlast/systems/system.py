@@ -38,34 +38,41 @@ class ClusterState(Protocol):
     async def restore(self, cluster: Cluster, *, same_primary: bool) -> None:
         """Reset the cluster to this state.
 
-        Raises ClusterError if a difference remains. With ``same_primary``, a different primary counts as one.
+        Raises ClusterError if the cluster still differs from this state afterwards. If ``same_primary`` is set, a
+        different primary counts as a difference.
         """
         ...
 
 
 class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
-    """A kind of cluster. It is stateless, and only ``ports``, ``deploy`` and ``attach`` have no default.
+    """A kind of cluster, such as Patroni.
+
+    An instance is stateless. A subclass must implement ``ports``, ``deploy`` and ``attach``; the other methods have
+    defaults.
 
     Attributes:
         name: The value of ``system:`` in a cluster file.
-        cluster_type: The class of its clusters, so that their capabilities are known before one runs.
-        other_builds: The names in ``bin`` that it runs in addition to its server.
-        manager_starts_server: Whether a node's first process starts the others, so that Outlast does not.
-        parent_processes: Maps a name that selects only a parent process to the name that selects the parent
+        cluster_type: The class of the system's clusters, so that their capabilities are known before a cluster
+            runs.
+        other_builds: The programs in the ``bin`` setting that the system runs in addition to its server.
+        manager_starts_server: Whether a node's cluster manager starts the other processes, so that Outlast starts
+            only the manager.
+        parent_processes: Maps a process name that selects only a parent process to the name that selects the parent
             together with its children.
-        pid_files: The pid file of each such process tree, relative to its host's directory.
-        target_needs: For each symbolic target that this system provides, what another cluster would need in
-            order to have that target.
-        dcs_disk_hint: What to suggest instead of a disk fault on a DCS member, which has no disk of its own.
-        machine_checks: The checks that ``outlast doctor`` runs on this machine. A check that several systems
-            share runs once.
+        pid_files: The pid file of each process tree in ``parent_processes``, relative to the host's directory.
+        target_needs: Maps each symbolic target that this system provides to a description of what a cluster needs
+            in order to have that target.
+        dcs_disk_hint: The hint to show when a disk fault targets a DCS member, which has no disk of its own.
+        machine_checks: The checks that ``outlast doctor`` runs on this machine. A check that several systems share
+            runs once.
         examinations: The additional checks that ``outlast doctor --lab`` runs, by display name.
-        workload: The workload for ``chaos`` and ``search``. By default, the first that the system's plugin
-            lists.
-        weaknesses: The failures that drills are expected to find. For each drill, the first match is used.
-        knob: The timeout that ``tune`` varies. Without one, ``tune`` refuses the system.
-        fails_over_slowly: Whether suites extend their failover limit to the time in the outage model, if that
-            is longer.
+        workload: The workload for ``outlast chaos`` and ``outlast search``. The default is the first workload that
+            the system's plugin lists.
+        weaknesses: The known failures that drills are expected to find. The first entry that matches a drill
+            applies.
+        knob: The timeout that ``outlast tune`` varies, or None if the system cannot be tuned.
+        fails_over_slowly: Whether suites raise their failover time limit to the downtime of the outage model, if
+            that downtime is longer.
     """
 
     name: str
@@ -86,7 +93,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     # Before the lab is created
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return which setting this system cannot honour on any machine, or None."""
+        """Return an error message for a setting that this system cannot support on any machine, or None."""
         return no_tls(spec) or no_watchdog(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
@@ -109,7 +116,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
             raise UnavailableError(f"backup=on requires PostgreSQL, which {spec.system} does not use")
 
     def is_installed(self, spec: ClusterSpec) -> bool:
-        """Return False if the cluster's server is not on this machine yet, which ``prepare`` may change."""
+        """Return whether the cluster's server is installed on this machine. If not, ``prepare`` may download it."""
         return True
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
@@ -117,11 +124,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return spec
 
     def server_build(self, spec: ClusterSpec) -> str:
-        """Return the name in ``bin`` that the cluster's server comes from."""
+        """Return the key in the ``bin`` setting that selects a custom build of the cluster's server."""
         return self.name
 
     def shared_folders(self, spec: ClusterSpec) -> tuple[str, ...]:
-        """Return the directories, below the lab's, that all hosts share."""
+        """Return the directories that all hosts share, relative to the lab's directory."""
         return ()
 
     def volumes(self, spec: ClusterSpec, node: str) -> Mapping[str, str]:
@@ -148,7 +155,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Load the initial data while the standbys join. Services start afterwards."""
 
     async def _load_data(self, cluster: ClusterT, progress: Progress) -> None:
-        """Load the user's own files into the healthy cluster, and wait until every member has their contents."""
+        """Load the files in the ``data`` setting into the healthy cluster, and wait until they are replicated."""
 
     @abstractmethod
     def attach(self, lab: Lab, spec: ClusterSpec) -> ClusterT:
@@ -180,28 +187,28 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     # Assessment
 
     async def _state_to_share(self, cluster: ClusterT) -> ClusterState:
-        """Return the state that a lab must be in for the next failure to use it. Raises ClusterError."""
+        """Return the baseline to which a lab is reset before an assessment reuses it. Raises ClusterError."""
         if obstacle := self.reuse_obstacle(cluster.spec):
             raise ClusterError(obstacle)
         return await self.take_baseline(cluster)
 
     async def _confirm_failover(self, cluster: ClusterT, has_other_primary: bool) -> None:
-        """Raise ClusterError unless a lab that has failed over can stand for a new one."""
+        """Raise ClusterError unless a lab that has failed over can be reused in place of a new lab."""
         raise ClusterError("the primary or its timeline has changed")
 
     def _warm_up(self) -> None:
-        """Do what would otherwise be repeated in each process that is forked for a drill."""
+        """Do expensive initialization once, so that the processes that are forked for drills need not repeat it."""
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures that ``assess`` tries on this cluster, the most dangerous first."""
         return ()
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return the failures that a user would expect and that ``failures`` leaves out, each with the reason."""
+        """Return the failures that a user would expect to be tested but that ``failures`` omits, with reasons."""
         return ()
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the changes of settings that may remove a finding, the smallest first."""
+        """Return the setting changes that may remove a finding, smallest change first."""
         return ()
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
@@ -209,27 +216,33 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ""
 
     def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return why the settings stop writes on purpose for as long as this drill's faults last, or ""."""
+        """Return why the cluster is configured to block writes until the drill's faults end, or "" if it is not."""
         return ""
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
-        """Return the spec with a remedy applied, or None if ``--set`` can apply it. Raises UnavailableError."""
+        """Return the spec with a remedy's settings applied, or None if they are ordinary ``--set`` overrides.
+
+        Raises UnavailableError if the settings cannot be applied.
+        """
         return None
 
     def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
-        """Return the changes that every fix includes, because drills show the need for them only by chance."""
+        """Return the changes to include in every fix, because they prevent problems that drills find only by chance."""
         return ()
 
     def _packed(self, spec: ClusterSpec) -> bytes:
-        """Return what ``outlast drill --packed`` needs to run this cluster without the user's files, if anything."""
+        """Return an archive from which ``outlast drill --packed`` can run this cluster, or b"" if none is needed.
+
+        The archive takes the place of the user's configuration files.
+        """
         return b""
 
     def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        """Return the review of the files that a cluster runs, or None if it runs none of the user's."""
+        """Return the review of the user's configuration files, or None if the cluster does not run such files."""
         return None
 
     def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
-        """Return the cluster without the lab's workarounds for its programs' defects, unless the user asks for them."""
+        """Return the spec with the lab's workarounds for program defects turned off, unless the user enabled them."""
         return spec
 
     def _loop_query(self, spec: ClusterSpec) -> str:
@@ -254,10 +267,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     # Reports
 
     def _layout(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
-        """Return what the log rules need to know about the hosts of a stored cluster.
+        """Return the facts about a stored cluster's hosts that the log rules need, as a flat mapping.
 
-        ``entry.host`` and ``entry.program`` name the clients' entry point, if there is only one. ``member.HOST`` is
-        the manager's name for a host.
+        The keys ``entry.host`` and ``entry.program`` name the clients' entry point, if there is exactly one. The
+        key ``member.HOST`` holds the cluster manager's name for a host.
         """
         return {}
 
@@ -280,7 +293,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return {}
 
     async def reported_versions(self, cluster: ClusterT) -> Mapping[str, str]:
-        """Return the versions that its programs report at the end of a run. Leave out one that does not answer."""
+        """Return the version that each program reports at the end of a run, omitting those that do not respond."""
         return {}
 
     async def trial(self) -> Diagnosis | None:

@@ -1,4 +1,4 @@
-"""What ``outlast tune`` needs to know of a system: its timeouts, and how long a stall they tolerate."""
+"""The description of a system's failover timeouts that ``outlast tune`` needs in order to vary them."""
 
 from __future__ import annotations
 
@@ -18,13 +18,14 @@ class Knob:
 
     Attributes:
         steps: The values to try, from the shortest to the longest.
-        timing: Returns a cluster's settings for one step, with the main timeout first.
-        rule_s: Returns two bounds from the manager's documentation: the longest stall of the primary that is
-            always tolerated, and the longest that is sometimes tolerated.
-        model: Returns the expected downtime.
-        in_force: Returns all effective timeouts under the manager's own names, including those from the
-            profile.
-        illegal: Returns why the manager would reject a cluster's timeouts, or None.
+        timing: A function that returns a cluster's timeout settings for one of the ``steps``, with the main timeout
+            first.
+        rule_s: A function that returns two bounds from the manager's documentation: the longest stall of the
+            primary that never causes a failover, and the longest stall that may pass without a failover.
+        model: A function that returns a cluster's expected downtime.
+        in_force: A function that returns all of a cluster's effective timeouts, including those from its profile,
+            keyed by the manager's setting names.
+        illegal: A function that returns why the manager would reject a cluster's timeouts, or None.
     """
 
     steps: range

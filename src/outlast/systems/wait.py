@@ -20,7 +20,7 @@ POLL_SHARE = 0.01
 CANCEL_AGAIN_S = 2.0
 
 Unmet = Callable[[], Awaitable[str]]
-"""Returns why a condition is not met yet, or "" once it is met."""
+"""A function that returns why a condition is not met yet, or "" once it is met."""
 
 
 async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:

@@ -1,6 +1,7 @@
-"""Known weaknesses of a system: what a drill is expected to find on it.
+"""Known weaknesses of a system: failures that certain drills are expected to find.
 
-A drill that finds one fails when it is run alone. In a suite it passes, and the report says what was found.
+A drill that finds a known weakness fails when it is run alone. In a suite, the drill passes, and the report
+describes the weakness.
 """
 
 from __future__ import annotations
@@ -16,11 +17,12 @@ class Expected:
     """The failure that a drill is expected to find.
 
     Attributes:
-        checks: The checks that are expected to fail. At least one of them fails, and no other check may.
+        checks: The checks that are expected to fail. At least one of them fails, and all other checks must pass.
         why: The weakness, in one sentence.
         must: Whether the suite fails if the drill does not find the weakness.
-        anomalies: If this is not empty, a finding with any other anomaly is unexpected.
-        told: For a weakness that fails no check, the outcome that some operations must have.
+        anomalies: The expected anomaly types. If any are listed, a finding with another anomaly is unexpected.
+        told: For a weakness that fails no check: the outcome, such as "local", that at least one operation must
+            have.
     """
 
     checks: tuple[str, ...]
@@ -32,7 +34,7 @@ class Expected:
 
 @dataclass(frozen=True, slots=True)
 class Weakness:
-    """The failure that a drill is expected to find on a system's clusters for which ``when`` returns True."""
+    """A known weakness: ``drill`` should find the ``expected`` failure on clusters for which ``when`` is true."""
 
     drill: str
     expected: Expected
