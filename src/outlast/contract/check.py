@@ -1,4 +1,4 @@
-"""The contract of a check. It needs no lab."""
+"""The tests that every check must pass. They need no lab."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ _MODEL_OUTAGE_S: Final = 30.0
 
 
 def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) -> History:
-    """Return a history in which each invocation and each completion comes one second after the last event.
+    """Build a test history from a short text. Consecutive invocations and completions are one second apart.
 
     Args:
         text: One line for each event or operation, such as ``0 does append 7``: see ``history/sketch.py``.
-        final: What the final read found, by function.
+        final: The values that the final read found, by function name, or None for no final read.
     """
     ops = sketch(text)
     ops = replace(ops, invoke_ns=ops.invoke_ns * NS_PER_S, complete_ns=ops.complete_ns * NS_PER_S)
@@ -42,7 +42,7 @@ def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) 
 
 
 class CheckContract:
-    """Tests that every check must pass. The checker is built as for a drill, which also tests its declaration.
+    """Tests that every check must pass. They build the checker as a drill does, so they test its registration too.
 
     Attributes:
         check: The name of the check.
@@ -71,7 +71,7 @@ class CheckContract:
         assert finding == self._judge(self.failing), "checking the same history twice gave different results"
 
     def test_it_does_not_pass_an_empty_history(self) -> None:
-        """A run without operations proves nothing."""
+        """The check does not pass an empty history, because a run without operations proves nothing."""
         finding = self._judge(sketch_history(""))
         assert finding.verdict is not Verdict.PASS, (
             f"the check must not pass on an empty history: {finding.summary}"
@@ -99,5 +99,6 @@ class CheckContract:
         checkers = [checker for checker in make_checkers(self._terms(self.limit)) if checker.name == name]
         assert checkers, f"no checker named {name} is enabled for the {self.workload} workload"
         finding = checkers[0].check(history, deadline_ns(scaled(_TIMEOUT_S)))
-        json.dumps(asdict(finding))  # a numpy scalar in the finding would make storing the run fail
+        # Must not raise: a numpy scalar in the finding would make storing the run fail.
+        json.dumps(asdict(finding))
         return finding

@@ -1,4 +1,4 @@
-"""The contract of a fault."""
+"""The tests that every fault must pass."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ _SEED: Final = 7
 
 
 class FaultContract(LabContract):
-    """Tests that every fault must pass. Set ``system`` and ``fault``.
+    """Tests that every fault must pass. A subclass must set ``system`` and ``fault``.
 
     Attributes:
         fault: The name of the fault.
-        target: Where to inject the fault. The default is the fault's ``on``.
+        target: The target of the fault. The default is the fault's ``on`` attribute.
         params: The parameters to inject the fault with.
         bad_params: Sets of parameters that the fault must reject.
         effect_timeout_s: How long the effect may take to appear or disappear, on an idle machine.
@@ -48,7 +48,7 @@ class FaultContract(LabContract):
         return find_fault(self.fault)
 
     async def before(self, fault: Fault, cluster: Cluster) -> None:
-        """Prepare the healthy cluster for a case. Override it if the fault needs clients or data."""
+        """Prepare the healthy cluster for a test. Override this method if the fault needs clients or data."""
 
     def test_it_refuses_bad_parameters(self, contract_fault: Fault) -> None:
         """Unknown names, values of the wrong type and ``bad_params`` are refused before a lab starts."""
@@ -68,7 +68,7 @@ class FaultContract(LabContract):
     def test_it_reports_no_effect_before_it_acts(
         self, contract_fault: Fault, contract_cluster: Cluster
     ) -> None:
-        """``prepare`` changes nothing, and ``effective`` probes the cluster."""
+        """``effective`` reports no effect for a fault that was prepared but not injected."""
         asyncio.run(self._prepare_only(contract_fault, contract_cluster))
 
     def test_it_takes_effect_and_heals(self, contract_fault: Fault, contract_cluster: Cluster) -> None:
@@ -120,7 +120,10 @@ class FaultContract(LabContract):
     async def _effect(
         self, fault: Fault, cluster: Cluster, injection: Injection, wanted: Collection[bool]
     ) -> Effect:
-        """Probe until ``Effect.bit`` is in ``wanted`` or the timeout expires, and return the last result."""
+        """Probe until ``Effect.bit`` (whether the fault took effect) is in ``wanted``, or until the timeout.
+
+        Return the last result.
+        """
         results: list[Effect] = []
 
         async def unmet() -> str:

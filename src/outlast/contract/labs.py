@@ -1,4 +1,4 @@
-"""Labs that the cases of a contract share."""
+"""Labs that the tests of a contract class share."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def lab_up(
 
     Args:
         state: The state directory to use.
-        then: Called once the cluster is up.
+        then: A callback that receives the cluster once it is up.
     """
 
     async def up() -> None:
@@ -51,10 +51,10 @@ def lab_up(
 
 
 class SharedLab:
-    """One lab for consecutive tests. After a failure the next test gets a fresh one, so failures do not cascade.
+    """A lab that consecutive tests share. It is replaced after a test fails, so that failures do not cascade.
 
     Args:
-        up: Brings a lab up for a with block and yields its name.
+        up: A function that returns a context manager, which starts a lab and yields the lab's name.
     """
 
     def __init__(self, up: Callable[[], AbstractContextManager[str]]) -> None:
@@ -79,7 +79,7 @@ class SharedLab:
 
 
 class LabContract:
-    """Base of the contracts that need a cluster. The cases of one class share a lab in a temporary directory.
+    """The base class of contracts that need a cluster. The tests of a class share a lab in a temporary directory.
 
     Attributes:
         system: A preset or a cluster file.

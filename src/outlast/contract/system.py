@@ -1,4 +1,4 @@
-"""The contract of a system."""
+"""The tests that every system must pass."""
 
 from __future__ import annotations
 
@@ -37,11 +37,14 @@ async def main(cluster):
 asyncio.run(main(attach(sys.argv[1])))
 """
 _PASSWORD_LENGTH_MIN: Final = 12
-"""A shorter password was chosen by the user, and could match by chance."""
+"""The minimum length of the passwords that are searched for in files.
+
+A shorter password was chosen by the user, and could match unrelated content by chance.
+"""
 
 
 class SystemContract(LabContract):
-    """Tests that every system must pass. Set ``system``.
+    """Tests that every system must pass. A subclass must set ``system``.
 
     Attributes:
         unchecked_capabilities: Capabilities whose signatures are not checked, because the cluster matches them
@@ -53,7 +56,8 @@ class SystemContract(LabContract):
     def test_its_capabilities_fit_their_protocols(self) -> None:
         """The methods of each capability have the right signatures.
 
-        Capabilities are detected by method name, so an unrelated method called ``connect`` would claim one.
+        Capabilities are detected by method name, so an unrelated method called ``connect`` would wrongly make the
+        cluster appear to have a capability.
         """
         cluster = unstarted(self.spec(), "client-1")
         for capability, protocol in CAPABILITIES.items():
@@ -154,7 +158,7 @@ def _holders(paths: Iterator[Path], secrets: list[bytes]) -> Iterator[Path]:
     """Yield the regular files that contain one of the secrets."""
     for path in paths:
         content = b""
-        with contextlib.suppress(OSError):  # it may be gone by now
+        with contextlib.suppress(OSError):  # the file may have been deleted since it was listed
             content = path.read_bytes() if path.is_file() and not path.is_symlink() else b""
         if any(secret in content for secret in secrets):
             yield path

@@ -1,4 +1,4 @@
-"""The contract of a workload."""
+"""The tests that every workload must pass."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from outlast.systems.base import Cluster
 
 
 class WorkloadContract(LabContract):
-    """Tests that every workload must pass. Set ``system`` and ``workload``.
+    """Tests that every workload must pass. A subclass must set ``system`` and ``workload``.
 
     Attributes:
         workload: The name of the workload.
