@@ -35,8 +35,8 @@ async def notifying(
 
     Args:
         about: Fields that are added to every event.
-        say: Receives a message at the end if any events could not be delivered.
-        hear: Also receives every event that is sent.
+        say: A callback that receives a message at the end if any events could not be delivered.
+        hear: A callback that receives a copy of every event that is sent.
     """
     to = receiver()
     if to is None:

@@ -112,7 +112,10 @@ def receiver() -> Receiver | None:
 
 
 def _expects_former_headers() -> bool:
-    """Return whether the receiver may expect Holdfast's headers, because its command or variables are in use."""
+    """Return whether to also send the ``X-Holdfast-*`` headers of Outlast's former name.
+
+    They are sent if the ``holdfast`` command or a ``HOLDFAST_WEBHOOK_*`` variable is in use.
+    """
     return is_former_command() or any(
         os.environ.get(VARIABLES[name]) for name in (URL_VARIABLE, SECRET_VARIABLE)
     )
