@@ -16,8 +16,8 @@ class FakeNet:
     """Stores the network rules between named hosts.
 
     Attributes:
-        deaf: Rules are accepted but do nothing, which simulates a fault that does not take effect.
-        refuses: The reason to report for every feature being unavailable, or None if all are available.
+        deaf: Whether rules are accepted but ignored, which simulates a fault that does not take effect.
+        refuses: If set, every network feature is reported as unavailable with this reason.
     """
 
     def __init__(

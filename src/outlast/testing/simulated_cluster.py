@@ -1,8 +1,8 @@
 """An in-memory cluster for unit tests of faults. Its hosts, processes, disks and servers are only data.
 
-Each request to the cluster runs between two steps, and a test can interrupt the caller at any step. At the
-first step, none of the request has been done; at the second, all of it has. ``in_force`` returns the state that
-a fault could have left behind.
+A "step" is a point at which a test can interrupt the caller. Each request to the cluster has a step before it, when
+nothing has been done, and a step after it, when everything has been done. ``in_force`` returns the state that a
+fault could have left behind.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ DATA_FILE: Final = "data/base/1/2608"
 BALLAST: Final = ".ballast"
 PAGE_BYTES: Final = 8192
 
-_sleep = asyncio.sleep  # saved because tests replace asyncio.sleep with a step
+_sleep = asyncio.sleep  # saved, because tests patch asyncio.sleep to call `Steps.step`
 
 
 class Steps:
     """Counts the points at which Outlast can be interrupted.
 
     Attributes:
-        at: Called with the number of each step. It may raise an exception or cancel the task.
+        at: A callback that receives the number of each step. It may raise an exception or cancel the task.
     """
 
     def __init__(self) -> None:
@@ -113,7 +113,7 @@ class SimulatedDisk:
         self.pace = pace
 
     def volume(self, name: str) -> SimulatedDisk:
-        """Return this disk, which stands for every volume of its host."""
+        """Return this disk, because one simulated disk represents all volumes of its host."""
         return self
 
 
@@ -189,7 +189,7 @@ class SimulatedHost:
         return (self.folder / path).read_bytes()
 
     async def processes(self) -> list[ProcessInfo]:
-        """List the processes. One that was asked to stop is listed one last time, unless it is suspended."""
+        """List the processes. A process that was asked to stop exits after this listing, unless it is suspended."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         seen = [ProcessInfo(pid, INIT, process.name, process.state) for pid, process in self._running.items()]
@@ -303,7 +303,7 @@ class SimulatedLab:
 class SimulatedCluster(ProbedServers):
     """A Patroni cluster whose first node is its primary, with every capability that a fault may need.
 
-    It is cheap, because it starts no processes and never waits.
+    The cluster is cheap to use, because it starts no processes and never sleeps.
 
     Attributes:
         folder: The lab's directory, which holds the fault journal.

@@ -34,7 +34,8 @@ def register_history(
     """
     rng = random.Random(seed)
     state = NONE
-    column = np.full((n, 6), NONE, dtype=np.int64)  # process, f, value, invoke_pos, complete_pos, outcome
+    # One row per operation, with the columns process, f, value, invoke_pos, complete_pos and outcome.
+    column = np.full((n, 6), NONE, dtype=np.int64)
     waiting: list[list[int] | None] = [None] * processes
     label = list(range(processes))
     position = begun = 0
@@ -115,7 +116,7 @@ def distinct_history(model: str, n: int, *, processes: int = 100, seed: int = 1)
 
 
 def _ops_from(column: npt.NDArray[np.int64], f_names: tuple[str, ...]) -> Ops:
-    """Return ops from rows of process, f, value, invoke_pos, complete_pos, outcome."""
+    """Build ``Ops`` from an array whose columns are process, f, value, invoke_pos, complete_pos and outcome."""
     n = len(column)
     return Ops(
         process=column[:, 0].astype(np.int32),
@@ -160,7 +161,7 @@ def list_append_history(
     running = np.cumsum(is_write[order])
     before_slot = np.searchsorted(slot[order], np.arange(slots))
     offset = np.concatenate([[0], running])[before_slot]
-    appended = np.empty(m, dtype=np.int64)  # appends to the slot before this micro-operation
+    appended = np.empty(m, dtype=np.int64)  # the number of appends to the slot before each micro-operation
     appended[order] = running - is_write[order] - offset[slot[order]]
     generation, version = np.divmod(appended, writes_per_key)
     length = np.where(is_write, 0, version)
@@ -236,7 +237,7 @@ def serial_history(
 def _apply(
     store: dict[int, Any], mops: list[list[Any]], lists: bool
 ) -> tuple[list[list[Any]], dict[int, Any]]:
-    """Return what a transaction reads and writes when it runs alone, and the keys that it changes."""
+    """Run a transaction against the store without modifying it. Return the results and the pending writes."""
     after: dict[int, Any] = {}
     result = []
     for f, key, value in mops:

@@ -67,7 +67,7 @@ def _argument(rng: random.Random, f: str, value: int, state: Any) -> Any:
 
 
 def _serve(state: Any, f: str, value: Any) -> tuple[Any, Any]:
-    """Return the next state and the answer."""
+    """Apply an operation to ``state``, and return the new state and the operation's result."""
     match f:
         case "read" | "get":
             value = sorted(state) if isinstance(state, set) else state

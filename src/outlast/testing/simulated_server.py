@@ -18,8 +18,8 @@ class SimulatedServer:
     def __init__(self, host: Any) -> None:
         self.host = host
         self.in_recovery = False
-        self.written: dict[str, str] = {}  # ALTER SYSTEM
-        self.settings: dict[str, str] = {}  # as reloaded
+        self.written: dict[str, str] = {}  # the settings that ALTER SYSTEM wrote
+        self.settings: dict[str, str] = {}  # the settings in effect since the last reload
         self.sessions: list[str] = []  # the application names of long-lived sessions
         self.clients = [9001, 9002]
         self.slots = {"standby": 9101}
@@ -73,7 +73,7 @@ class SimulatedServer:
         raise psycopg.OperationalError("server closed the connection unexpectedly")
 
     def write_setting(self, name: str, value: str | None) -> Rows:
-        """ALTER SYSTEM SET or RESET."""
+        """Simulate ALTER SYSTEM SET, or ALTER SYSTEM RESET if ``value`` is None."""
         if value is None:
             self.written.pop(name, None)
         else:
@@ -102,7 +102,7 @@ class SimulatedServer:
 
 Answer = Callable[[SimulatedServer, Sequence[Any]], Rows]
 
-# A statement gets the answer of the first entry whose text it contains.
+# The canned responses, as (text, handler) pairs. A statement uses the first entry whose text it contains.
 ANSWERS: Final[tuple[tuple[str, Answer], ...]] = (
     ("RESET archive_command", lambda server, _: server.write_setting("archive_command", None)),
     ("SET archive_command", lambda server, _: server.write_setting("archive_command", "/bin/true")),
