@@ -16,7 +16,8 @@ class _Workloads(Registry[Workload]):
 
     def _defect(self, name: str, part: Any) -> str | None:
         is_workload = isinstance(part, Workload)
-        if not is_workload and not hasattr(part, "statement"):  # a 0.3 workload has no base class
+        # Workloads written for release 0.3 have no base class.
+        if not is_workload and not hasattr(part, "statement"):
             return "is not a Workload"
         missing = (
             missing_members(part, Workload)

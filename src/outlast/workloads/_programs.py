@@ -15,21 +15,21 @@ if TYPE_CHECKING:
 
 
 class ProgramNotStartedError(AbortedError):
-    """The program never began to work, so the run tested nothing."""
+    """The user's program never started doing work, so the run tested nothing."""
 
 
 class ProgramRun(Protocol):
-    """Manages one user's program during a run. Its methods are called in the order in which they are listed."""
+    """Manages a user's program during a run. The lifecycle methods are called in the order of their definition."""
 
     @property
     def env(self) -> Mapping[str, str]:
-        """The environment variables for its worker."""
+        """The environment variables for the worker that runs the program."""
 
     async def start(self) -> None:
-        """Prepare for the worker's start. Raises ProgramNotStartedError and ConfigError."""
+        """Prepare for the worker's start. Raises ProgramNotStartedError or ConfigError."""
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
-        """Return when the timeline may begin. Raises ProgramNotStartedError.
+        """Wait until the program is working, so that the timeline can begin. Raises ProgramNotStartedError.
 
         Args:
             first_fault_s: The time of the first fault in the timeline. It is infinite if that is not known,
@@ -37,22 +37,25 @@ class ProgramRun(Protocol):
         """
 
     def last_ack_ns(self) -> int:
-        """Return when the program last did successful work."""
+        """Return the monotonic time at which the program last did successful work."""
 
     def slack_ns(self, wanted_ns: int) -> int:
-        """Return for how long it may pause by itself before it works again after this time."""
+        """Return how long beyond the downtime limit to wait for the program to do work after ``wanted_ns``.
+
+        The extra time allows for pauses that the program makes anyway, such as between scheduled jobs.
+        """
 
     async def drain(self) -> None:
-        """Let it finish the work that it has accepted. This is not called if the run was cut short."""
+        """Let the program finish the work that it has accepted. This is not called if the run was cut short."""
 
     async def stop(self) -> None:
-        """Called after the worker has stopped, even if ``start`` failed."""
+        """Clean up after the worker has stopped. This is called even if ``start`` failed."""
 
     async def completed(self, history: History) -> History:
         """Return the history, extended with what is known about the program only after the final read."""
 
     def close(self) -> None:
-        """Release its resources, however the run ended."""
+        """Release all resources. This is called regardless of how the run ended."""
 
 
 @runtime_checkable
@@ -68,4 +71,4 @@ class RunsProgram(Protocol):
         """Raise ConfigError if the program cannot run on this machine, or together with the other workloads."""
 
     def _program_paths(self, spec: WorkloadSpec) -> list[str]:
-        """Return the paths that the program may need to see."""
+        """Return the paths on this machine that the program may need to access from inside the lab."""

@@ -28,13 +28,16 @@ if TYPE_CHECKING:
     from outlast.workloads.config import WorkerConfig
 
 PROCESS_SHIFT: Final = 40
-"""A unique number is ``process << PROCESS_SHIFT | n``. This allows 2^23 processes with 2^40 operations each."""
+"""The number of bits that ``unique_number`` reserves for a process's counter.
+
+This allows 2^23 processes with 2^40 operations each in a signed 64-bit integer.
+"""
 
 _SMALL_SHIFT: Final = 16
 
 
 def unique_number(process: int, n: int) -> int:
-    """Return the n-th number of a process, unique in a run."""
+    """Return a value that is unique in a run, built from a client's process number and its counter ``n``."""
     return process << PROCESS_SHIFT | n
 
 
@@ -48,14 +51,14 @@ Answers = Sequence[bytes | None]
 
 
 class Txn(NamedTuple):
-    """An operation that has its own function, such as a transaction or a read.
+    """The function name and steps of an operation that needs them, such as a transaction or a read.
 
     Args:
-        f: Its function in the history.
+        f: The operation's function name in the history, such as "read".
         steps: What the client sends, in a form that the workload and its client agree on.
-        payload: Its value at invocation, as JSON.
-        told: Converts the steps' results to the operation's result. An integer becomes the operation's value,
-            a string becomes its JSON payload, and None leaves both unchanged.
+        payload: The operation's value at invocation, as JSON.
+        told: A function that converts the steps' results to the operation's result. An integer becomes the
+            operation's value, a string becomes its JSON payload, and None leaves both unchanged.
     """
 
     f: str
@@ -65,13 +68,13 @@ class Txn(NamedTuple):
 
 
 class Invocation(NamedTuple):
-    """One op to send.
+    """An operation for a client to send.
 
     Args:
-        value: Its value in the history.
+        value: The operation's value in the history.
         params: Arguments for the client. PostgreSQL's clients take them in binary format.
-        key: Its key in the history.
-        txn: Its function and steps. Without one, its function is the workload's name.
+        key: The operation's key in the history.
+        txn: The operation's function name and steps. If this is None, the function name is the workload's name.
     """
 
     value: int
@@ -81,7 +84,7 @@ class Invocation(NamedTuple):
 
 
 Call = Invocation
-"""The released name of Invocation."""
+"""An alias of ``Invocation``, kept because earlier releases exported this name."""
 
 
 def numbered_invocations(process: int) -> Iterator[Invocation]:
@@ -98,8 +101,8 @@ class Options:
     Args:
         reads_only: Whether this client only reads, as clients of standbys do.
         params: The workload's parameters, with defaults filled in.
-        epoch_ns: The monotonic time from which all clients count, so that they can make the same choices.
-        first_process: The process number of the worker's first client.
+        epoch_ns: A monotonic start time that all clients share, so that their time-based choices agree.
+        first_process: The process number (the client ID in the history) of the worker's first client.
         clients: How many clients the worker has.
     """
 
@@ -128,7 +131,7 @@ class FinishedLoad(NamedTuple):
         configs: The configuration of each workload's first worker.
         folder: The run's directory.
         recovered: Whether the cluster became healthy again.
-        excused: The nodes that need not be back, because they are never healed or restarted.
+        excused: The nodes that are not required to have recovered, because they are never healed or restarted.
     """
 
     cluster: Cluster
@@ -175,38 +178,38 @@ class Workload:
     """
 
     name: ClassVar[str]
-    """Its name in drills and histories, and the function of ops that have no ``Txn``."""
+    """The workload's name in drills and histories. It is also the function name of operations without a ``Txn``."""
     checkers: ClassVar[tuple[str, ...]]
-    """The names of the checks that apply to it."""
+    """The names of the checks that apply to the workload."""
     parameters: ClassVar[tuple[Parameter, ...]] = ()
     """The parameters that a drill may set."""
     params: ClassVar[Mapping[str, Any]] = {}
-    """The defaults of its parameters. Derived from ``parameters``."""
+    """The default value of each parameter, derived from ``parameters``."""
     names_timelines: ClassVar[bool] = False
-    """Whether each acknowledgement names the timeline that it came from, which ``two_writers_s`` needs."""
+    """Whether each acknowledgement reports the PostgreSQL timeline that committed it, as ``two_writers_s`` needs."""
     first_ack_timeout_s: ClassVar[float] = 20.0
-    """How long its workers may take to get a first acknowledgement."""
+    """How long the workers may take to get their first acknowledgement, in seconds."""
     is_kit: ClassVar[bool] = False
-    """Whether its workers are programs that are themselves under test.
+    """Whether the workers are external programs that are themselves under test.
 
-    Such a workload is prepared before the other workloads start, a single process records all of its workers,
-    and they do not have to resume writing after a fault.
+    Such a workload is prepared before the other workloads start. A single process records the operations of all its
+    workers, and the workers are not required to resume writing after a fault.
     """
     _worker_imports: ClassVar[tuple[str, ...]] = ()
-    """Modules that its workers need and that are slow to import.
+    """The slow-to-import modules that the workers need.
 
-    If any are listed, multiple workers are forked from one process that has already imported them.
+    If any are listed, multiple workers are forked from one process that has already imported these modules.
     """
     _uses_libpq: ClassVar[bool] = False
-    """Whether all its clients are known to log in with libpq."""
+    """Whether all of the workload's clients are known to log in with libpq."""
     worker_module: ClassVar[str] = "outlast.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
     _about: ClassVar[str] = ""
-    """Its description, if that is not the first paragraph of its module's docstring."""
+    """The workload's description, or "" to use the first paragraph of its module's docstring."""
     _example: ClassVar[str] = "{clients: 8, rate: 100/s}"
-    """Its settings in the example that ``outlast show`` prints."""
+    """The workload's settings in the example drill that ``outlast show`` prints."""
     _example_cluster: ClassVar[str] = ""
-    """The ``cluster`` of that example, if the workload cannot run on the default cluster."""
+    """The ``cluster`` setting of the example drill, or "" if the workload can run on the default cluster."""
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
@@ -223,15 +226,15 @@ class Workload:
     # Validation, before anything starts.
 
     def resolve(self, given: Mapping[str, object]) -> dict[str, Any]:
-        """Return the values of its parameters, with defaults filled in. Raises ConfigError."""
+        """Validate the given parameters, and return them with defaults filled in. Raises ConfigError."""
         return {**self.params, **parse_all(self.name, self.parameters, given)}
 
     def _ignores_level(self) -> bool:
-        """Return whether its clients are known not to use the drill's isolation level."""
+        """Return whether the clients are known to ignore the drill's isolation level."""
         return self.is_kit
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Raise ConfigError for a common setting that its clients would ignore. By default, timeouts are rejected."""
+        """Raise ConfigError for a common setting that the clients would ignore. The default rejects ``timeouts``."""
         for name in spec.timeouts:
             raise ConfigError(
                 "cannot be set: this workload does not use libpq, and its protocol's timeouts are fixed",
@@ -239,15 +242,15 @@ class Workload:
             )
 
     def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
-        """Raise UnavailableError if it cannot run on a cluster that is configured like this. Needs no lab."""
+        """Raise UnavailableError if the workload cannot run on a cluster with this spec. This needs no lab."""
 
     def check_access(self, cluster: Cluster, route: str) -> None:
-        """Raise UnavailableError if its clients cannot reach a running cluster by this kind of route."""
+        """Raise UnavailableError if the clients cannot reach a running cluster through this kind of route."""
 
     # Running.
 
     async def set_up(self, context: LoadContext) -> None:
-        """Create what its clients write to, and remove what an earlier run left there."""
+        """Create the objects that the clients write to, such as tables, and remove the data of earlier runs."""
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
@@ -260,7 +263,7 @@ class Workload:
         raise NotImplementedError
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion | None:
-        """Return the program that runs alongside its workers, if there is one.
+        """Return the helper program to run alongside the workers, or None.
 
         Args:
             first: The first worker's configuration.
@@ -273,14 +276,14 @@ class Workload:
 
     @staticmethod
     async def read_back(load: FinishedLoad) -> FinalRead:
-        """Read what survived, and compare the nodes. Raises ClusterError if nothing can be read.
+        """Perform the final read of the data, and compare the nodes. Raises ClusterError if nothing can be read.
 
-        Workloads of one drill that share this function are read together, in one call.
+        If several workloads of a drill share this function, it is called once for all of them.
         """
         raise NotImplementedError
 
     def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
-        """Return its clients' settings, so that the report can show how they differ from the library's defaults."""
+        """Return the clients' settings, so that the report can show how they differ from the library's defaults."""
         return []
 
 
@@ -320,8 +323,8 @@ class OwnProgram(Protocol):
 def as_workload(part: Any) -> Workload:
     """Return a workload unchanged, or wrap it in an adapter if it was written for release 0.3.
 
-    The interface of that release assumed SQL, so it and its adapter are in a plugin. ``moved.txt`` gives
-    their location.
+    The interface of release 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. It is looked up through
+    ``moved.txt``.
     """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
         part = moved_names(__name__)("adapted_workload")(part)

@@ -19,7 +19,7 @@ CLIENT_HOST: Final = "client-1"
 WORKER_ENV: Final = {"OPENBLAS_NUM_THREADS": "1"}
 """Variables that are added to a worker's environment.
 
-Without them, importing numpy starts one thread per core, and these threads spin for a while.
+Without this variable, importing numpy starts one thread per core, and these threads busy-wait for a while.
 """
 
 
@@ -42,10 +42,10 @@ class WorkerConfig:
         start_ns: The monotonic time of the first operation, or 0 to start as soon as a client has connected.
         stop_ns: The monotonic time at which to stop sending, or 0 to continue until SIGTERM.
         passfile: The path of a libpq password file (mode 0600), or "" to use PGPASSFILE.
-        prepared: False behind a pooler that does not support prepared statements. An operation still takes
-            one round trip.
-        connect_timeout_s: The connect timeout for each host. For libpq, 0 disables this timeout, and likewise
-            the next two.
+        prepared: Whether to use prepared statements. It is False behind a pooler that does not support them. An
+            operation takes one round trip either way.
+        connect_timeout_s: The connect timeout for each host. For libpq, 0 disables this timeout, as it does for
+            ``query_timeout_s`` and ``tcp_user_timeout_s``.
         query_timeout_s: After this time, an operation's outcome is unknown and its connection is dropped.
         tcp_user_timeout_s: How long sent data may remain unacknowledged by the peer.
         retry_min_s: The pause after all hosts have failed. It doubles, with jitter, up to ``retry_max_s``.
@@ -63,11 +63,12 @@ class WorkerConfig:
         nodes_file: The path of a JSON file with names by address, or "". The file is rewritten when nodes are
             replaced.
         refused: SQL functions that the servers do not allow, so the clients' statements must avoid them.
-        probe_dsns: The route's DSN for each client machine, if this worker also probes new connections.
-        probe_period_s: The probe's pause after a commit.
-        probe_timeout_s: The connect timeout that the user set, or 0.
-        probe_table: The table to which the probe writes.
-        schema: The schema that statements must name for each table, or "" to rely on the search path.
+        probe_dsns: The route's DSN for each client machine, if this worker also runs a probe that tests whether new
+            connections work.
+        probe_period_s: How long the connection probe pauses after a commit.
+        probe_timeout_s: The connect timeout of the connection probe, if the user set one, or else 0.
+        probe_table: The table to which the connection probe writes.
+        schema: The schema with which statements must qualify table names, or "" to rely on the search path.
     """
 
     name: str
@@ -111,15 +112,19 @@ class WorkerConfig:
 
     @property
     def processes(self) -> int:
-        """The number of process numbers that the worker uses, starting at ``first_process``."""
+        """How many client IDs ("processes") the worker uses in the history, starting at ``first_process``.
+
+        Each client has an ID, and one more ID records the operations that were not sent.
+        """
         return self.clients + 1
 
     def node_name(self, served_by: str) -> str:
         """Return the node name for the name or address with which a server identified itself.
 
-        An address may be followed by ``@`` and the server's start time. If the address is unknown, this
-        suffix is returned, and readers of the recording resolve it to a name. Recording the address as a name
-        would make it look like a second writer. This method may read ``nodes_file``.
+        ``served_by`` may end in ``@`` and the server's start time. For an unknown address, only that suffix is
+        returned, and readers of the recording resolve it to a name. Recording the address itself would make one
+        node look like two writers. As an exception, a worker without a ``nodes_file`` returns the address if there
+        is no suffix or if ``nodes`` is empty. This method may read ``nodes_file``.
         """
         if served_by in self.nodes.values():
             return served_by

@@ -29,10 +29,10 @@ class Parameter:
     """A setting of a workload. Declaring one with an invalid default raises ValueError.
 
     Args:
-        name: Its key in a drill, below ``workload.NAME``.
-        kind: Its type. A duration is written like ``150ms``, and the workload receives it in seconds.
-        default: Its value if the drill omits it. If the default is None, the workload then receives no value.
-        about: Its description.
+        name: The parameter's key in a drill, under ``workload.NAME``.
+        kind: The parameter's type. A duration is written like ``150ms``, and the workload receives it in seconds.
+        default: The value to use if the drill omits the parameter. With None, the parameter is left unset.
+        about: A description for the user.
         minimum: The smallest number or duration that is accepted.
         maximum: The largest number or duration that is accepted.
         choices: The strings that are accepted, also as members of a list. If it is empty, any string is
@@ -122,7 +122,7 @@ def small_int(
 def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
     """Return integer parameters for a workload that declares only ``params``.
 
-    The defaults are not copied into them, because a default may be outside the accepted range.
+    The ``Parameter`` objects get no defaults, because a value in ``params`` may be outside the accepted range.
     """
     return tuple(Parameter(name, "int", None, "", minimum=0, maximum=_COUNT_MAX) for name in defaults)
 

@@ -1,7 +1,8 @@
 """The interface of an asyncio client for a routed workload.
 
-``protocol_worker.py`` drives such clients. A plugin offers one by listing a ``ClientFactory`` under ``clients``, as
-``"WORKLOAD/PROTOCOL"``. The protocol is the kind of the route that the system gives the workload.
+``protocol_worker.py`` drives such clients. A plugin provides a client by listing a ``ClientFactory`` in
+``Plugin.clients`` under the name ``"WORKLOAD/PROTOCOL"``. PROTOCOL is the ``kind`` of the route that the workload
+uses.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class Reply(NamedTuple):
             payload, and None leaves both unchanged.
         node: The node that answered, or "" if that is unknown.
         lsn: The operation's position in the system's log, or 0 if that is unknown.
-        error: Why it was not acknowledged.
+        error: Why the operation was not acknowledged.
         keep: Whether the connection can be used for another operation.
     """
 
@@ -70,7 +71,7 @@ async def close_client(client: ProtocolClient) -> None:
 
 @runtime_checkable
 class Routed(Protocol):
-    """A workload that is sent over a route of its own."""
+    """A workload whose clients connect through a specific route, which the workload names."""
 
     @property
     def name(self) -> str:
@@ -91,14 +92,14 @@ class ClientFactory(NamedTuple):
     """The client implementation of one workload for one protocol.
 
     Args:
-        make: Creates a client from the worker's configuration and the client's number. It raises ValueError
-            for an invalid DSN.
-        read: The final read, which runs on the clients' host. It raises OSError if it fails. Without it, the
-            workload is checked from its operations alone.
+        make: A function that creates a client from the worker's configuration and the client's number. It raises
+            ValueError for an invalid DSN.
+        read: A function that performs the final read on the clients' host, and raises OSError if it fails. If this
+            is None, the workload is checked from its operations alone.
         is_default: Whether ``outlast load --bootstrap`` uses this protocol for the workload by default.
-        durability: What an acknowledgement guarantees. The report of ``outlast load`` displays it.
-        check_config: Raises ConfigError for an invalid ``--client-config`` file. Without it, that option is
-            rejected.
+        durability: What an acknowledgement guarantees. The report of ``outlast load`` displays this text.
+        check_config: A function that raises ConfigError for an invalid ``--client-config`` file. If this is None,
+            that option is rejected.
     """
 
     make: Callable[[WorkerConfig, int], ProtocolClient]

@@ -29,7 +29,7 @@ _TICK_S: Final = 0.01
 
 
 class ProtocolWorker:
-    """Drives the clients of one config. Raises ConfigError or HistoryError when it cannot start."""
+    """Runs the clients of one ``WorkerConfig``. Raises ConfigError or HistoryError if it cannot start."""
 
     def __init__(self, config: WorkerConfig) -> None:
         self._config = config
@@ -93,7 +93,7 @@ class ProtocolWorker:
     async def _client(self, number: int) -> None:
         config, client = self._config, self._clients[number]
         pause_s = config.retry_min_s
-        down_ns = NEVER  # when it lost its connection; reset after its next operation
+        down_ns = NEVER  # when this client lost its connection; reset after its next operation
         while not self._stopped:
             try:
                 async with asyncio.timeout(config.connect_timeout_s):

@@ -27,7 +27,7 @@ PAUSE_S: Final = 0.2
 
 
 async def read_back(config: WorkerConfig) -> Contents:
-    """Return the data that a workload left, or {} if it is checked from its operations alone. Raises OSError."""
+    """Return the data that a workload wrote, or {} if the workload has no final read. Raises OSError."""
     factory = factory_of(config.workload, config.transport)
     return await factory.read(config) if factory and factory.read else {}
 
@@ -42,7 +42,7 @@ class ExternalFinalRead:
         self._config = config
 
     async def read(self) -> FinalRead:
-        """Read everything. Raises ClusterError when it cannot be read."""
+        """Read back all the data, with retries. Raises ClusterError if every attempt fails."""
         config = replace(self._config, name="read")
         trouble = ""
         for _ in range(READ_ATTEMPTS):

@@ -31,7 +31,7 @@ class RoutedWorkload(Workload):
     """
 
     route: ClassVar[str]
-    """The name of its route among those of the cluster's ``routes()``, for example ``log-primary``."""
+    """The name of the route that the clients use, such as ``log-primary``. It must be in the cluster's ``routes()``."""
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
         """Return the parameters for a client that is pinned to a node.
@@ -60,7 +60,7 @@ class RoutedWorkload(Workload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return one worker that follows the leader and, if the drill asks for pinned clients, one for each node."""
+        """Return the configuration of a worker that follows the leader, plus one per node for pinned clients."""
         from outlast.systems.credentials import PASSFILE
 
         base = replace(base, passfile=str(context.host.folder / PASSFILE))
@@ -103,7 +103,7 @@ def load_route(cluster: Cluster, workload: Routed) -> RouteView:
 def routed_configs(
     cluster: Cluster, workload: RoutedWorkload, spec: WorkloadSpec, base: WorkerConfig
 ) -> list[WorkerConfig]:
-    """Return the worker configurations of a routed workload. The final read uses the first one's target."""
+    """Return the worker configurations of a routed workload. The final read uses the first configuration."""
     taken = load_route(cluster, workload)
     first = replace(
         base,

@@ -35,7 +35,7 @@ class RoutedFinalRead:
         configs: The configuration of each workload's first worker.
         host: The host to read from.
         folder: The run's directory, for temporary files.
-        excused: The nodes that need not be back. They are not compared, unless one of them is the leader.
+        excused: The nodes that are not required to have recovered. They are not compared, except for the leader.
     """
 
     def __init__(
@@ -105,10 +105,10 @@ class RoutedFinalRead:
 async def read_contents(
     cluster: HasContents, nodes: Sequence[str], position: int
 ) -> list[NodeContent | None]:
-    """Return each node's contents after it has applied ``position``, or None for a node that is too slow to get there.
+    """Return each node's contents after it has applied ``position``, or None for a node that times out.
 
-    Retention and timeouts change a log even when there are no clients. If the nodes' contents differ and
-    their positions differ too, they are therefore read again.
+    A log can change even without clients, through retention and timeouts. All nodes are therefore read again if
+    both their contents and their positions differ.
     """
     deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
     while True:

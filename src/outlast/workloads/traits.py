@@ -8,7 +8,7 @@ from outlast.workloads.base import Workload, as_workload
 
 
 class Named(Protocol):
-    """A workload, of which only the name is needed."""
+    """The part of a workload's interface that provides its name."""
 
     name: ClassVar[str]
 
@@ -24,7 +24,7 @@ def write_function(workload: Named) -> str:
 
 
 def has_writes(workload: Workload) -> bool:
-    """Return whether the workload writes, and does not only read."""
+    """Return whether the workload performs any writes."""
     return read_function(workload) != workload.name
 
 
