@@ -1,7 +1,7 @@
-"""Holdfast is called Outlast now. ``import holdfast`` and its documented modules forward to ``outlast``.
+"""A compatibility alias for Outlast's former name: ``holdfast`` and its documented modules forward to ``outlast``.
 
-This is one file and not a package, so that installing it overwrites nothing of the unrelated project ``holdfast``.
-Where that project is installed, Python imports its package instead of this file.
+This is a single file instead of a package, so that installing it overwrites no file of the unrelated project
+``holdfast``. If that project is installed, Python imports its package instead of this file.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ warnings.warn("holdfast is deprecated: import outlast instead", DeprecationWarni
 __path__: list[str] = []  # makes Python ask _AliasFinder for holdfast.x.y
 
 pytest_plugins: Final = ["outlast.pytest_plugin"]
-"""For ``pytest -p holdfast``."""
+"""The plugins that ``pytest -p holdfast`` loads."""
 
 _MOVED: Final = {
     "api.found": "api.dsn_cluster",
@@ -33,7 +33,10 @@ _MOVED: Final = {
     "run.webhook": "notify.webhook",
     "spec": "config",
 }
-"""Where a module is now, with all that is below it. Other modules have the same path below ``outlast``."""
+"""Maps each moved module, including its submodules, from its path in ``holdfast`` to its path in ``outlast``.
+
+Other modules have the same path in both packages.
+"""
 
 _RENAMED: Final = {
     "Cluster": "ClusterHandle",
@@ -45,13 +48,13 @@ _RENAMED: Final = {
     "holdfast_command": "outlast_command",
     "one": "one_row",
 }
-"""What a name is called now, in a module that no longer has it."""
+"""Maps old names to new names. An entry is used only for a module that lacks the old name."""
 
 _PROGRAM: Final = "holdfast.cli.main"
 
 
 def _successor(name: str) -> str:
-    """Return the module of outlast that stands for a module of holdfast."""
+    """Return the name of the ``outlast`` module that replaces a ``holdfast`` module."""
     path = name.partition(".")[2]
     for old, new in _MOVED.items():
         if path == old or path.startswith(f"{old}."):
@@ -60,7 +63,7 @@ def _successor(name: str) -> str:
 
 
 def _names(alias: str) -> list[str]:
-    """Return the public names of an alias. pytest's hooks are left out, or they would be registered twice."""
+    """Return the public names of a ``holdfast`` module, without pytest hooks, which would be registered twice."""
     module = import_module(_successor(alias))
     names = set(getattr(module, "__all__", None) or dir(module))
     names |= {old for old, new in _RENAMED.items() if new in names}
@@ -68,7 +71,7 @@ def _names(alias: str) -> list[str]:
 
 
 def _attribute(alias: str, name: str) -> Any:
-    """Return what a name of an alias stands for. Raises AttributeError."""
+    """Return the object in ``outlast`` that replaces ``name`` in the module ``alias``. Raises AttributeError."""
     if name == "__all__":
         return _names(alias)
     module = import_module(_successor(alias))
@@ -81,7 +84,7 @@ def _attribute(alias: str, name: str) -> Any:
 
 
 class _Alias(ModuleType):
-    """A module that has the names of its successor."""
+    """A ``holdfast`` module that forwards attribute lookups to the ``outlast`` module that replaces it."""
 
     def __getattr__(self, name: str) -> Any:
         if self.__name__ == "holdfast.pytest_plugin" and name == "pytest_plugins":
@@ -95,17 +98,17 @@ class _Alias(ModuleType):
 
 
 class _ClusterAlias(_Alias):
-    """``holdfast.cluster`` is both a package and the function that makes a cluster."""
+    """A callable alias, because ``holdfast.cluster`` is both a package and the function that creates a cluster."""
 
     def __call__(self, *args: Any, **settings: Any) -> Any:
         return import_module("outlast").cluster(*args, **settings)
 
 
 class _AliasFinder:
-    """Finds and loads the modules below ``holdfast``."""
+    """An import hook that finds and loads the submodules of ``holdfast``."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-        """Return the specification of an alias, or None for a module that has no successor."""
+        """Return a module spec for a ``holdfast`` submodule, or None if ``outlast`` has no equivalent module."""
         if path is None or not name.startswith("holdfast."):
             return None
         successor = find_spec(_successor(name))
@@ -115,15 +118,15 @@ class _AliasFinder:
         return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """Return an alias."""
+        """Create the alias module."""
         return (_ClusterAlias if spec.name == "holdfast.cluster" else _Alias)(spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
-        """Import the successor, so that its errors are raised by the import statement."""
+        """Import the ``outlast`` module now, so that the user's import statement raises any errors."""
         import_module(_successor(module.__name__))
 
     def get_code(self, name: str) -> CodeType:
-        """Return what ``python -m`` runs."""
+        """Return the code that ``python -m holdfast.NAME`` runs."""
         target = "outlast.cli.former_command" if name == _PROGRAM else _successor(name)
         return compile(f"import runpy; runpy.run_module({target!r}, run_name='__main__')", name, "exec")
 

@@ -26,7 +26,7 @@ SECRET_NAME: Final = (
 Only the end of a name counts, so that settings such as password_encryption and passfile keep their values.
 """
 _NAME: Final = rf"(?:{SECRET_NAME}(?<!\bpool_passwd))"
-"""The same without Pgpool-II's pool_passwd, which names a file."""
+"""Like ``SECRET_NAME``, but it does not match Pgpool-II's ``pool_passwd``, whose value is a file name."""
 _SECRET_KEY: Final = re.compile(
     rf"(?:{_NAME}|^auth|authorization)(?:_?\d+|_base|_hash)?$|password_(?!encr|file|len)", re.IGNORECASE
 )
@@ -61,12 +61,15 @@ _OTHER_KEY: Final = re.compile(r"(?:ssl|tls|partition|primary|shard|sort)\w*key$
 _PLAIN_HEADER: Final = re.compile(r"accept(-\w+)?|content-type|host|user-agent", re.IGNORECASE)
 _VARIABLE_ONLY: Final = re.compile(r"\$\w+|\$\{\w+\}")
 _REQUEST_SETTING: Final = re.compile(r"(?P<lead>^workload\b.*?\bheaders\b\W+).+", re.DOTALL)
-"""A ``--set`` argument from its headers on. A header can hold a secret under any name."""
+"""Matches a ``--set`` argument that sets a workload's HTTP headers.
+
+Everything after ``headers`` is hidden, because a header of any name can hold a secret.
+"""
 _LOGGED_SECRET: Final = re.compile(r"://|(?i:password[=: ]|secret\w*=|token=)")
 
 
 def redacted(text: str, secrets: Iterable[str] = ()) -> str:
-    """Return a configuration file or a value with its secrets hidden, both the given and the recognised ones."""
+    """Return a configuration file or a value with ``secrets`` hidden, along with any other recognisable secrets."""
     redactor = _Redactor(secrets)
     if text.startswith("{"):
         with contextlib.suppress(ValueError):
@@ -124,7 +127,7 @@ def without(text: str, secrets: Iterable[str]) -> str:
 
 
 class _Redactor:
-    """Hides the secrets that it is given and those that it recognises.
+    """Hides a given list of known secrets, and any other text that it recognises as a secret.
 
     Attributes:
         found: The secrets that it has recognised so far.
@@ -162,7 +165,7 @@ class _Redactor:
         return HIDDEN
 
     def text(self, text: str) -> str:
-        # A short secret such as "password" can be part of a setting's name, so it is hidden last.
+        # Hide short known secrets last, because one such as "password" can also be part of a setting's name.
         text = without(text, (secret for secret in self._known if len(secret) >= _SHORT_SECRET_CHARS))
         return without(_SECRET_VALUE.sub(self._named, _SECRET_SHAPE.sub(self._shaped, text)), self._known)
 

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from outlast.units import NS_PER_S
 
 now_ns = time.monotonic_ns
-"""Nanoseconds of CLOCK_MONOTONIC, the same in every process of the machine."""
+"""Return CLOCK_MONOTONIC in nanoseconds. All processes on the machine share this clock."""
 
 
 def deadline_ns(timeout_s: float) -> int:

@@ -1,4 +1,4 @@
-"""The error tree.
+"""Outlast's exception classes. The main ones are listed here with their exit codes.
 
     OutlastError               any error that a user may see; carries a hint
     ├── ConfigError             invalid input; names the file, the key and the line      (exit 64)
@@ -7,11 +7,11 @@
     ├── ClusterError            a cluster failed to start, elect a primary or stop      (exit 1)
     │   └── StalledError        an operation began but never ended                      (exit 1)
     ├── FaultError              a fault had no effect, or could not be healed           (exit 2)
-    ├── AbortedError            a run passed a safety limit and was stopped             (exit 2)
+    ├── AbortedError            a run was stopped early, e.g. by a safety limit         (exit 2)
     ├── HostError               the lab or one of its hosts failed                      (exit 70)
     └── HarnessError            an internal error                                       (exit 70)
 
-A database that misbehaves under a fault is a finding, never an exception.
+A database that misbehaves under a fault is reported as a finding, not raised as an exception.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class UnavailableError(OutlastError):
 
 
 class PluginError(UnavailableError):
-    """A part of a plugin cannot be loaded."""
+    """A plugin's system, fault or other part cannot be loaded."""
 
 
 class UnsuitableError(ConfigError, UnavailableError):
@@ -123,7 +123,7 @@ class FaultError(OutlastError):
 
 
 class AbortedError(OutlastError):
-    """A run exceeded a safety limit of an attached cluster, so it was stopped and its faults were healed."""
+    """A run was stopped early, for example because it exceeded a safety limit of an attached cluster."""
 
     exit_code = 2
 

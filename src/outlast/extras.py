@@ -71,8 +71,9 @@ def checkout() -> Path | None:
 def install_command(extra: str) -> str:
     """Return the command that adds an extra to this environment.
 
-    Outside a checkout it names the extra's packages, not Outlast. The wheel or repository that Outlast came from may
-    be gone or may have changed, and on a package index the name may belong to another project.
+    Outside a source checkout, the command installs the extra's packages instead of ``outlast[EXTRA]``. The wheel or
+    repository that Outlast came from may be gone or may have changed, and on a package index the name "outlast" may
+    belong to another project.
     """
     if (root := checkout()) is not None:
         return pip_install_command("-e", f"{root}[{extra}]")

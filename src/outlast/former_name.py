@@ -21,7 +21,7 @@ VARIABLES: Final = {
 """Maps each renamed environment variable to its former name."""
 
 PROGRAM_VARIABLE: Final = "OUTLAST_CALLED_AS"
-"""Set by the ``holdfast`` command, so that the commands which it starts use the former names too."""
+"""The environment variable that the ``holdfast`` command sets, so that its subprocesses use the former name too."""
 
 
 def is_former_command() -> bool:
@@ -35,7 +35,7 @@ def program_name() -> str:
 
 
 def own_versions() -> dict[str, str]:
-    """Return Outlast's version for a run's ``versions``. The ``holdfast`` command lists it under both names."""
+    """Return Outlast's version, keyed by program name. The ``holdfast`` command lists it under both names."""
     return dict.fromkeys(("outlast", program_name()), outlast.__version__)
 
 

@@ -24,13 +24,16 @@ def successors() -> dict[str, tuple[str, ...]]:
 
 
 def _holder(successor: str) -> object:
-    """Import a successor: a module, or ``module:attribute`` for an object that has the old module's names."""
+    """Import the new location of a moved module, given as ``module`` or ``module:attribute``.
+
+    In the second form, the attribute is an object that provides the old module's names.
+    """
     module, _, attribute = successor.partition(":")
     return getattr(import_module(module), attribute) if attribute else import_module(module)
 
 
 def moved_names(module: str) -> Callable[[str], Any]:
-    """Return a module-level ``__getattr__`` that looks up moved names in the module's successors."""
+    """Return a module-level ``__getattr__`` that looks up missing names at their new locations in ``moved.txt``."""
 
     def find(name: str) -> Any:
         if f"{module}.{name}" in successors():
@@ -61,7 +64,7 @@ class MovedModuleFinder:
         """Let Python create an empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        """Turn an empty module into the alias of its successors."""
+        """Make the empty module with the old name an alias or a proxy of the modules that replaced it."""
         new = [_holder(name) for name in successors()[module.__name__]]
         if len(new) == 1 and isinstance(new[0], ModuleType) and not hasattr(module, "__path__"):
             sys.modules[module.__name__] = new[0]

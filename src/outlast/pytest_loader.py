@@ -12,12 +12,12 @@ if TYPE_CHECKING:
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Register the plugin, replacing that of an installed Holdfast release.
+    """Register the plugin. If the old Holdfast release is installed, its pytest plugin is replaced.
 
     ``-p no:holdfast`` disables this plugin too, unless another plugin with that name is installed.
     """
     if is_former_release_installed():
-        # Register a placeholder under the name, because a later -p holdfast would undo blocking it.
+        # Occupy the old plugin's name with a placeholder. Merely blocking it could be undone by `-p holdfast`.
         if pluginmanager.has_plugin(FORMER_NAME):
             pluginmanager.unregister(name=FORMER_NAME)
         pluginmanager.register(object(), FORMER_NAME)

@@ -77,7 +77,10 @@ MARKERS: Final = (
 )
 
 _SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictionary()
-"""How many faults and recordings the cluster had before each test. pytest 6 has no ``item.stash`` to hold this."""
+"""The cluster's numbers of injected faults and of recordings at the start of each test.
+
+This is a global mapping because pytest 6 has no ``item.stash``.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,8 +103,8 @@ class ClusterRequest:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("outlast", "high-availability test clusters (outlast)")
-    # If Holdfast is also installed, pytest may have loaded its plugin first, and its options cannot be
-    # removed.
+    # Skip the options that are already defined. If Holdfast is also installed, pytest may have loaded its plugin
+    # first, and that plugin's options cannot be removed.
     taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
 
     def addoption(name: str, **settings: Any) -> None:
@@ -259,7 +262,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         )
     if marker.kwargs.get("reuse") is True:
         scope = scope or "function"
-    hidden = getattr(pytest, "HIDDEN_PARAM", wanted.what)  # before pytest 8.4 it shows in the test's name
+    # Before pytest 8.4, the parameter shows in the test's name.
+    hidden = getattr(pytest, "HIDDEN_PARAM", wanted.what)
     metafunc.parametrize(FIXTURE, [wanted], indirect=True, ids=[hidden], scope=scope)
 
 
@@ -374,7 +378,7 @@ def pytest_runtest_makereport(
 
 
 def _again(item: pytest.Item, cluster: OwnCluster, keeps: bool) -> list[str]:
-    """Return the commands that inspect a failed test's cluster or, if it is not kept, rerun the test and keep it."""
+    """Return commands for debugging a failed test: to inspect a kept cluster, or else to rerun with --ha-keep."""
     lab = shlex.quote(cluster.name)
     if _lab(item.config) or keeps:
         return [f"inspect   outlast status --lab {lab}; outlast psql --lab {lab}; outlast down --lab {lab}"]

@@ -1,8 +1,9 @@
 """The registry of everything that can be chosen by name: systems, faults, workloads, checks, drills and so on.
 
-A plugin is a package with a ``Plugin`` that lists its parts. Built-in plugins are named in ``outlast.plugins``; others
-are found through the entry point group ``outlast.plugins``. A part is imported when it is first used, and entry
-points are read only for a listing or for a name that no built-in plugin has, so small commands start quickly.
+A plugin is a package with a ``Plugin`` object that lists its "parts": the systems, faults and so on that it adds.
+Built-in plugins are named in the package ``outlast.plugins``; others are found through the entry point group of the
+same name. A part is imported when it is first used. Entry points are read only to list all parts, or to find a name
+that no built-in plugin has, so that simple commands start quickly.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ ENTRY_POINT_GROUP: Final = "outlast.plugins"
 PartT = TypeVar("PartT")
 
 Listing = Mapping[str, object] | str
-"""The parts of one kind in a plugin.
+"""The declaration of a plugin's parts of one kind, such as its faults.
 
-A mapping gives each name an object, or a reference to one: ``"module:attribute"``. A module that starts with a dot is
-relative to the plugin's package. A class is called without arguments. From a tuple, the member with that
-``name`` is taken.
+It maps each part's name to an object, or to a reference of the form ``"module:attribute"``. A module that starts
+with a dot is relative to the plugin's package. If the object is a class, it is instantiated without arguments. If
+it is a tuple, the element whose ``name`` matches is used.
 
-Presets, drills and suites may be a glob pattern below the plugin's package, such as ``"presets/*.yaml"``. Each file is
-named by its stem.
+Presets, drills and suites may instead be declared with a glob pattern relative to the plugin's package, such as
+``"presets/*.yaml"``. Each file's name without its suffix is then the part's name.
 """
 
 _FILE_KINDS: Final = ("presets", "drills", "suites")
@@ -84,9 +85,9 @@ class MachineProgram(NamedTuple):
     """A program that a plugin needs on the machine, as the plugin lists it in ``programs``.
 
     Attributes:
-        package: The Debian package that holds it.
-        purpose: What cannot be done without it.
-        rank: ``outlast doctor`` lists programs of a lower rank first.
+        package: The Debian package that provides the program.
+        purpose: The feature that needs the program.
+        rank: The program's position in the output of ``outlast doctor``; lower ranks are listed first.
     """
 
     package: str
@@ -95,7 +96,7 @@ class MachineProgram(NamedTuple):
 
 
 class LoadedPlugin(NamedTuple):
-    """A plugin with its name, and the package that its relative references and patterns start from."""
+    """A loaded plugin, with its name and the package against which its relative references are resolved."""
 
     name: str
     package: str
@@ -112,13 +113,13 @@ _LOADED: Final[dict[str, dict[str, Any]]] = {}
 
 
 class Registry(MutableMapping[str, PartT], Generic[PartT]):
-    """All parts of one kind by name, in the order of their plugins.
+    """The parts of one kind, such as all faults, by name and in plugin order.
 
-    Looking up a part imports it, and raises PluginError if that fails. ``values`` and ``items`` warn about such a
-    part and leave it out. Assigning to a name adds a part for this process only.
+    Looking up a part imports it, and raises PluginError if that fails. ``values`` and ``items`` instead skip a
+    broken part with a warning. Assigning to a name adds a part for this process only.
 
     Args:
-        kind: A field of ``Plugin``.
+        kind: The name of the ``Plugin`` field that lists these parts, such as "faults".
         base: The class of which every part must be an instance, or the protocol that it must implement.
         named_by: The attribute that holds a part's own name, if it has one.
     """
@@ -186,7 +187,10 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     @contextmanager
     def skip_if_broken(self, name: str) -> Iterator[None]:
-        """Turn an exception into a warning if the part is from a third-party plugin. Use it in loops over all parts."""
+        """Turn an exception in the block into a warning, if the part ``name`` is from a third-party plugin.
+
+        Use this in loops over all parts, so that one broken plugin does not stop the loop.
+        """
         try:
             yield
         except Exception as error:
@@ -196,7 +200,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
             warn_once(f"plugin {owner.name}: its {self.kind[:-1]} {name} is skipped: {_one_line(error)}")
 
     def _defect(self, name: str, part: Any) -> str | None:
-        """Return what makes an imported part unusable, as the end of a sentence, or None."""
+        """Return why an imported part is unusable, as a phrase such as "is missing start", or None if it is usable."""
         base = self._base
         if not _is_protocol(base) and not isinstance(part, base):
             return f"is not a {base.__name__}"
@@ -207,7 +211,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         return None
 
     def _is_reserved(self, name: str) -> bool:
-        """Return whether Outlast uses a name outside this registry, so that no other package may list it."""
+        """Return whether a name is reserved for another use in Outlast, so that third-party plugins may not use it."""
         return False
 
     def _entries(self) -> dict[str, _Entry]:
@@ -237,7 +241,7 @@ def missing_members(part: object, base: type) -> list[str]:
             required |= vars(declaring)
 
     def is_missing(name: str, stub: object) -> bool:
-        # A class that extends a protocol inherits its empty methods.
+        # A class that extends a protocol inherits its stub methods, so an inherited stub counts as missing.
         return not hasattr(part, name) or (stub is not None and getattr(type(part), name, None) is stub)
 
     return [name for name, stub in required.items() if not name.startswith("_") and is_missing(name, stub)]
@@ -248,7 +252,7 @@ def _is_protocol(kind: type) -> bool:
 
 
 def default_system() -> str:
-    """Return the system, and the preset, that is used when none is named."""
+    """Return the name of the default system, which is also the name of the default preset."""
     return cast("str", import_module(ENTRY_POINT_GROUP).DEFAULT_SYSTEM)
 
 
@@ -261,7 +265,7 @@ def built_in_plugins() -> tuple[LoadedPlugin, ...]:
 
 @cache
 def installed_plugins() -> tuple[LoadedPlugin, ...]:
-    """Return the plugins of other packages, sorted by name. One that cannot be loaded is left out with a warning."""
+    """Return the third-party plugins, sorted by name. A plugin that cannot be loaded is skipped with a warning."""
     from importlib.metadata import entry_points  # imported late, because it is slow and seldom needed
 
     found = []
@@ -281,7 +285,7 @@ def installed_plugins() -> tuple[LoadedPlugin, ...]:
 
 
 def warn_of_broken_plugins() -> None:
-    """Warn about installed plugins that cannot be loaded or that claim a name in use. Imports none of their parts."""
+    """Warn about third-party plugins that cannot be loaded or that have name conflicts. No parts are imported."""
     if not installed_plugins():
         return
     for kind in fields(Plugin):
@@ -301,7 +305,7 @@ def _all_entries(kind: str) -> Mapping[str, _Entry]:
 
 
 def _merged(kind: str, known: Mapping[str, _Entry], plugins: tuple[LoadedPlugin, ...]) -> dict[str, _Entry]:
-    """Add the parts of plugins to those that are known. The first plugin to list a name keeps it."""
+    """Return ``known`` extended with the plugins' parts. If a name is listed twice, the first entry is kept."""
     entries = dict(known)
     for owner in plugins:
         for name, reference in _listed(owner, kind):

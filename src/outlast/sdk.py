@@ -1,7 +1,7 @@
 """The public interface for plugins. docs/contributing/plugins.md walks through a complete plugin.
 
-``sdk.pyi`` lists the names, for type checkers and for this module. Each is imported when it is first used, so that
-``from outlast.sdk import Plugin`` costs no more than the registry.
+``sdk.pyi`` lists the exported names, both for type checkers and for this module. Each name is imported when it is
+first used, so that ``from outlast.sdk import Plugin`` is as fast as importing the registry.
 """
 
 from outlast._stubs import stub_exports

@@ -5,9 +5,9 @@ longer although nothing is wrong, so every timeout of the harness is multiplied 
 a database is judged by (downtime, detection, recovery) are never scaled, and neither are durations that the
 user specified.
 
-Each process measures the factor once, at its first wait, which takes about 3 ms. ``OUTLAST_PACE`` overrides
-the factor for a process and its children. Patroni's acceptance tests do the same with their
-``timeout_multiplier`` (patroni/patroni features/environment.py).
+Each process measures the factor once, when it first needs a timeout. The measurement takes about 3 ms.
+``OUTLAST_PACE`` overrides the factor for a process and its children. Patroni's acceptance tests scale their
+timeouts similarly with ``timeout_multiplier`` (patroni/patroni features/environment.py).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ FACTOR_MAX: Final = 8.0
 PROBE_ROUNDS: Final = 3
 PROBE_STEPS: Final = 20_000
 PROBE_NS: Final = 1_500_000
-"""The most CPU time that ``PROBE_STEPS`` steps take on a core from 2020.
+"""An upper bound, in nanoseconds, on the CPU time that the benchmark loop takes on an ordinary core from 2020.
 
 Measurements with CPython 3.11 to 3.13 gave 0.6 to 1.2 ms.
 """

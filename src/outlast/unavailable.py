@@ -23,9 +23,9 @@ class MayBeUnavailable(Generic[SubjectT]):
             setattr(cls, absent, nearest[present])
 
     def unavailable_reason(self, subject: SubjectT, /) -> str | None:
-        """Return why it cannot be used with this cluster on this machine, or None if it can."""
+        """Return why this fault, system or service cannot be used with the cluster on this machine, or None."""
         return None
 
     def available(self, subject: SubjectT, /) -> str | None:
-        """The older name of ``unavailable_reason``. Despite the name, None means that it is available."""
+        """The older name of ``unavailable_reason``. Despite the name, None means available."""
         return None

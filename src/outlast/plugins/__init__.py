@@ -1,4 +1,7 @@
-"""The plugins that come with Outlast. Each is a package here with a ``PLUGIN``; the core imports none of them."""
+"""The plugins that come with Outlast.
+
+Each plugin is a subpackage that defines ``PLUGIN``, which the registry loads.
+"""
 
 from typing import Final
 
@@ -19,13 +22,13 @@ BUILT_IN: Final = (
     "kubernetes",
     "_stack",
 )
-"""Their names, in the order in which their parts are listed."""
+"""The package names of the built-in plugins, in the order in which their parts are listed."""
 
 DEFAULT_SYSTEM: Final = "patroni"
-"""The system, and the preset, that is used when none is named."""
+"""The name of the default system, which is also the name of the default preset."""
 
 LISTED_FIRST: Final = {
     "workloads": "append register list-append rw-register bank counter set long-fork patients patients-read "
     "log log-group log-transactions log-churn kv",
 }
-"""By kind, the parts that come before all others in a listing. A new part needs no entry."""
+"""For each kind of part, the names that come first in listings. Other parts follow in plugin order."""
