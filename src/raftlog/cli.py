@@ -51,16 +51,16 @@ from raftlog.errors import ConfigError, RaftlogError, failure_of
 
 SECONDS_MAX = 86_400.0
 UNSAFE_NO_SYNC = "RAFTLOG_UNSAFE_NO_FSYNC"
-"""If this variable is 1, the WAL is not synced, so a power failure loses acknowledged messages.
+"""If this environment variable is 1, the WAL is not synced, so a power failure can lose acknowledged messages.
 
 It exists only for tests that demonstrate that loss.
 """
 
 FILE_BYTES_MAX = "RAFTLOG_TEST_FILE_BYTES_MAX"
-"""A variable that limits the size of every file, so that tests can simulate a full disk without filling one."""
+"""An environment variable that limits the size of every file, so that tests can simulate a full disk."""
 
 PASSWORD = "RAFTLOG_PASSWORD"
-"""The variable that holds the password for --user, which is otherwise read from stdin.
+"""The environment variable that holds the password for --user, which is otherwise read from stdin.
 
 There is no option for the password, because command-line arguments are visible to all users.
 """

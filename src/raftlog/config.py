@@ -44,8 +44,8 @@ PROFILES: Final = {
 }
 """The timing profiles.
 
-With "default", a new leader is elected within 1 s of the old one's failure. With "tuned", that takes at most
-0.4 s, but it needs a lightly loaded machine and network.
+With "default", a new leader is normally elected within 1 s of a leader's failure. With "tuned", that normally
+takes at most 0.4 s, but the machine and the network must be lightly loaded. A split vote adds to both times.
 """
 
 
@@ -117,7 +117,7 @@ class SnapshotSettings(_Model):
     compression: Literal["none", "gzip", "zstd"] = "zstd"
     retention_count: int = Field(default=3, ge=1, le=1_000)
     keep_entries_max: int = Field(default=100_000, ge=0)
-    """The limit on the entries before a snapshot that are kept for active followers that still need them."""
+    """How many log entries the leader may keep after a snapshot covers them, so that active followers can catch up."""
 
 
 class ObjectStoreSettings(_Model):
@@ -373,7 +373,7 @@ def load(path: Path, environment: Mapping[str, str] = os.environ) -> NodeConfig:
 
 
 def parse(raw: dict[str, Any], name: str) -> NodeConfig:
-    """Return the NodeConfig that raw describes. Raises ConfigError."""
+    """Validate the parsed TOML ``raw``, and return a NodeConfig. Raises ConfigError, which names the file ``name``."""
     return validated(NodeConfig, raw, name)
 
 

@@ -43,7 +43,7 @@ class Mismatch:
 
 
 def parse(text: str) -> Iterator[ScenarioCommand]:
-    """Yield the commands of a scenario file. Raises ValueError for one without `----`."""
+    """Yield the commands of a scenario file. Raises ValueError for a command without `----`."""
     lines = text.splitlines()
     at = 0
     while at < len(lines):

@@ -27,7 +27,7 @@ def sync_folder(folder: Path) -> None:
 
 
 def start_writeback(path: Path) -> None:
-    """Ask Linux to start writing a file's dirty pages, so that a later sync is small and does not stall the WAL's.
+    """Ask Linux to start writing a file's dirty pages, so that a later sync is small and does not stall WAL syncs.
 
     This is only a hint. It returns at once, makes nothing durable, and leaves errors for the sync to report.
     Source: sync_file_range(2); PostgreSQL's checkpoint_flush_after.

@@ -46,7 +46,7 @@ class VersionError(RaftlogError):
 class OutOfMemory(RaftlogError):
     """The node ran out of memory.
 
-    It stops, because half-updated state must not be served and the log can rebuild it.
+    The node stops, because half-updated state must not be served. A restart rebuilds the state from the log.
     """
 
     exit_code = 71
@@ -71,7 +71,7 @@ def newer_format(what: str, found: object, newest: int) -> VersionError:
 
 
 def failure_of(error: BaseException) -> RaftlogError:
-    """Convert an exception that stops the node to a RaftlogError. An unexpected one is logged with its traceback."""
+    """Convert an exception that stops the node to a RaftlogError. Log the traceback if it is unexpected."""
     if isinstance(error, RaftlogError):
         return error
     if isinstance(error, MemoryError):

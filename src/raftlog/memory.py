@@ -18,9 +18,9 @@ from typing import Final
 
 EVERY_S: Final = 10.0
 STALL_S_MAX: Final = 0.03
-"""The limit on the CPU time of a collection, which delays heartbeats.
+"""The CPU time above which a garbage collection counts as too slow, because it delays heartbeats.
 
-The objects that survive a longer collection are frozen, so that they are not traversed again.
+The objects that survive such a collection are frozen (``gc.freeze()``), so that they are not traversed again.
 """
 _M_ARENA_MAX: Final = -8
 _LIBC: Final = ctypes.CDLL(None)
@@ -37,7 +37,7 @@ def use_one_heap() -> None:
 
 
 def reclaim_from_now_on() -> None:
-    """Freeze all live objects, and reclaim memory every EVERY_S seconds in the running event loop."""
+    """Exclude all live objects from collection, and reclaim memory every EVERY_S seconds in the running event loop."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(200_000, 20, 100)

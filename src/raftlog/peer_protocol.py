@@ -166,7 +166,7 @@ def decode_point(data: bytes) -> SnapshotPoint:
 
 
 def membership_of(raw: dict[str, object]) -> Membership:
-    """Decode a Membership from JSON, including the form without stores that older versions wrote.
+    """Decode a Membership from JSON, including the older form that has no data directory ids.
 
     Raises KeyError, TypeError or ValueError.
     """

@@ -22,8 +22,8 @@ def preference(shard: int, voters: Iterable[int], controller: int) -> list[int]:
     """Return the voters in their order of preference as the leader of a shard.
 
     First choices are assigned to the voters round-robin, starting with the controller, whichever node that
-    is. Shards with the same first choice have different second choices, so that a failed node's shards are
-    spread out too.
+    is. Among shards with the same first choice, the second choice rotates through the other voters, so that
+    a failed node's shards are spread out too.
 
     Args:
         controller: The voter that leads shard 0.

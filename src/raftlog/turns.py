@@ -38,7 +38,7 @@ class Turns:
         return monotonic() > self.until
 
     def later(self, step: Callable[[], None] | asyncio.Future[None]) -> None:
-        """Queue a step to be called, or a future to be completed. One that is already queued keeps its position."""
+        """Queue a step to be called, or a future to be completed. An item already queued keeps its position."""
         self._queue[step] = None
         if not self._is_serving:
             self._is_serving = True

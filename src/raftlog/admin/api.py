@@ -5,8 +5,8 @@
     GET    /metrics       Metrics for Prometheus.
     POST   /members/ID    Add a node (leader only). The body is {"kafka","peer","admin"[,"learner"]}.
     DELETE /members/ID    Remove a node (leader only).
-    POST   /replace/ID    Accept a member's new, empty data directory in place of its lost one (leader only).
-    POST   /transfer/ID   Transfer the leadership of shard 0 to a node (leader only).
+    POST   /replace/ID    Re-add a member that lost its data, with a new, empty data directory (leader only).
+    POST   /transfer/ID   Start to transfer the leadership of shard 0 to a node (leader only). It may still fail.
     POST   /snapshot      Take a snapshot of every shard now.
     GET    /kv/KEY        Read a register. The read is linearizable on any node (thesis §6.4).
     PUT    /kv/KEY        Write a register (leader only). Add ?expect=V or ?expect_absent=1 to compare and set.
@@ -14,7 +14,7 @@
 With [security], the port uses HTTPS. Every route except /health then requires a user's password (HTTP Basic,
 otherwise 401) and the matching permission (otherwise 403).
 
-The status of a write tells whether it took effect:
+The HTTP status of a register write shows whether it took effect:
 
     200   It took effect.
     412   It had no effect, because the comparison failed.
@@ -98,7 +98,8 @@ class AdminApi:
         return refusal or await route(request, rest)
 
     async def _refusal(self, request: HttpRequest, operation: Operation) -> HttpResponse | None:
-        # A browser would let any web page use its saved password and its access to loopback addresses.
+        # Reject requests from web pages. Otherwise any page could use the browser's saved password and the
+        # browser's access to loopback addresses.
         if b"origin" in request.headers:
             return HttpResponse(403, {"error": "requests from web pages are not accepted"})
         credentials = self._node.credentials

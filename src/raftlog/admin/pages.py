@@ -118,7 +118,10 @@ def _object_store(node: Node) -> dict[str, Any] | None:
 
 
 def metrics(node: Node, broker: KafkaBroker) -> str:
-    """Return the metrics page. The names and meanings of the first seven series come from the requirements."""
+    """Return the metrics page in the Prometheus text format.
+
+    The project's requirements fix the names and meanings of the first seven series, so do not change them.
+    """
     page = MetricsPage(node_id=node.config.node_id)
     for shard in node.shards:
         _shard_metrics(page.labelled(shard=shard.number) if len(node.shards) > 1 else page, shard)

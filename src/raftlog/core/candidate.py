@@ -31,8 +31,7 @@ def _count_vote(raft: Raft, message: Message) -> None:
             name_stores(raft)
             raft.broadcast_append()
     elif outcome == VoteResult.LOST:
-        # Keep this node's term instead of the message's. A pre-vote reply can carry a term that has not
-        # begun.
+        # Stay in this node's current term, because a pre-vote reply can carry a term that has not begun.
         raft.become_follower(raft.term, NOBODY)
 
 

@@ -17,8 +17,8 @@ class MembershipError(Exception):
 class Op(IntEnum):
     """The operation to apply to one node.
 
-    UPDATE leaves the node's role as it is. It records the node's store, if one is given, and can carry a
-    context.
+    UPDATE leaves the node's role as it is. It records the id of the node's data directory (its store), if an
+    id is given, and can carry a context.
     """
 
     ADD_VOTER = 0
@@ -30,8 +30,9 @@ class Op(IntEnum):
 class Transition(IntEnum):
     """How a change uses joint consensus.
 
-    AUTO enters a joint configuration only if the change needs one. JOINT_IMPLICIT and JOINT_EXPLICIT always
-    enter one. The leader leaves it automatically, except with JOINT_EXPLICIT.
+    AUTO enters a joint configuration only if a ConfigChange has several changes, not counting updates that
+    record a store. JOINT_IMPLICIT and JOINT_EXPLICIT always enter a joint configuration. The leader leaves
+    the joint configuration automatically, except with JOINT_EXPLICIT.
     """
 
     AUTO = 0
@@ -57,7 +58,7 @@ _ONE = struct.Struct(">BQ")
 _WITH_STORES = 0x80
 """A flag in the first byte. If it is set, the changes are followed by one length-prefixed store id each.
 
-Older versions cannot read this encoding, so it is not used until every member runs a version that can.
+Older versions cannot read this encoding, so the flag is not used until every member has been upgraded.
 """
 
 
@@ -66,7 +67,7 @@ class ConfigChange:
     """A set of changes that take effect together when their entry is applied.
 
     Attributes:
-        changes: An empty tuple means that the cluster leaves the joint configuration.
+        changes: The changes to single nodes. An empty tuple makes the cluster leave the joint configuration.
         context: Opaque bytes for the caller, such as a new node's address.
     """
 

@@ -48,18 +48,19 @@ def _propose(raft: Raft, message: Message) -> None:
 def config_change_allowed(raft: Raft, change: ConfigChange) -> bool:
     """Return whether a membership change may be proposed now (thesis §4.1, §4.3).
 
-    The previous change must have been applied. In a joint configuration, the only allowed change is to leave
-    it. Outside of one, that change is not allowed.
+    The previous change must have been applied. In a joint configuration, the only allowed change is to
+    leave the joint configuration. At other times, every change except that one is allowed.
     """
     applied = raft.pending_config_index <= raft.log.applied
     return applied and raft.config.joint == change.leaves_joint
 
 
 def name_stores(raft: Raft) -> None:
-    """Propose to record the store ids that the configuration lacks, once all of those members have reported theirs.
+    """Propose a membership change that records the store ids (data directory ids) that the configuration lacks.
 
-    In a new cluster, this is the leader's second entry. A cluster that an older version created gets the
-    entry when its last member has been upgraded.
+    Nothing is proposed until every member without a recorded store id has reported its id. In a new cluster,
+    the change is the leader's second entry. A cluster that an older version created gets the entry when its
+    last member has been upgraded.
     """
     unnamed = raft.config.nodes - raft.config.stores.keys()
     if not unnamed or not unnamed <= raft.stores_heard.keys():
@@ -106,8 +107,8 @@ def _heartbeat_reply(raft: Raft, message: Message) -> None:
     if progress is None:
         return
     progress.active = True
-    # Every append in a full in-flight window may have been lost. One more append, even an empty one, detects
-    # that.
+    # Unpause even if the in-flight window is full, because every append in the window may have been lost. One
+    # more append, even without entries, detects the loss.
     progress.paused = False
     if progress.match < raft.log.last_index or progress.state == ProgressState.PROBE:
         raft.send_append(message.sender, even_empty=True)
@@ -240,7 +241,7 @@ def _release_early_reads(raft: Raft) -> None:
 
 
 def answer_read(raft: Raft, request: Message, index: int) -> None:
-    """Report the read index to the node that requested it, which is this node or one that forwarded the read."""
+    """Report the read index to the requester, which is this node or the follower that forwarded the read."""
     if request.sender in (NOBODY, raft.id):
         raft.read_states.append(ReadState(index, request.context))
     else:

@@ -16,7 +16,7 @@ from raftlog.core.storage import NO_LIMIT, Storage, limit_bytes
 from raftlog.core.types import Entry, EntryKind, LogCompacted, SnapshotPoint
 
 APPLYING_MAX: Final = 2_000
-"""The maximum number of committed entries in one Ready. Heartbeats are delayed while they are applied."""
+"""The maximum number of committed entries in one Ready. It is limited because applying them delays heartbeats."""
 
 
 class RaftLog:
@@ -86,7 +86,10 @@ class RaftLog:
         return term > last or (term == last and index >= self.last_index)
 
     def entries(self, low: int, high: int, bytes_max: int = NO_LIMIT) -> Sequence[Entry]:
-        """Return the entries in [low, high) that fit in ``bytes_max``. Raises LogCompacted if ``low`` was compacted."""
+        """Return the first entries in [low, high) that fit in ``bytes_max``.
+
+        The entry at ``low`` is returned even if it is larger. Raises LogCompacted if ``low`` was compacted.
+        """
         if low >= high:
             return ()
         if low < self.first_index:
@@ -223,12 +226,12 @@ class RaftLog:
             self._offset = index + 1
 
     def snapshot_stored(self, index: int) -> None:
-        """Note that the received snapshot that ends at index is on disk."""
+        """Note that the received snapshot that ends at ``index`` is on disk."""
         if self.pending is not None and self.pending.index == index:
             self.pending = None
 
     def applied_to(self, index: int) -> None:
-        """Note that the caller has applied everything up to index."""
+        """Note that the caller has applied everything up to ``index``."""
         if not self.applied <= index <= self.committed:
             raise AssertionError(f"applied {index} is not in [{self.applied}, {self.committed}]")
         self.applied = index

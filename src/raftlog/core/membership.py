@@ -15,7 +15,7 @@ and added again. That takes two changes, because after a single step the old and
 share a disk.
 
 When a cluster first starts, no stores are recorded yet, and a founding member with a wiped disk cannot be
-told from one that has never run. The first leader therefore needs the vote of every founding member, and its
+distinguished from a new member. The first leader therefore needs the vote of every founding member, and its
 first entries record their stores.
 """
 
@@ -103,11 +103,11 @@ class Configuration:
         return VoteResult.WON if self.voters <= votes.keys() else VoteResult.PENDING
 
     def is_member(self, node: int, store: str) -> bool:
-        """Return whether ``store`` is the one on record for ``node``. Any store matches if none is on record."""
+        """Return whether ``store`` matches the data directory id recorded for ``node``. True if no id is recorded."""
         return self.stores.get(node, store) == store
 
     def forget_strangers(self) -> None:
-        """Drop the stores of nodes that are no longer members."""
+        """Drop the data directory ids of nodes that are no longer members."""
         self.stores = {node: store for node, store in self.stores.items() if node in self.nodes}
 
     def __str__(self) -> str:

@@ -5,7 +5,7 @@
                                             SNAPSHOT if the entries were compacted
     REPLICATE  appends, pipelined within    PROBE when an append is rejected or lost;
                the in-flight window         SNAPSHOT if the entries were compacted
-    SNAPSHOT   no appends                   REPLICATE when the follower's log reaches the leader's;
+    SNAPSHOT   no appends                   REPLICATE when the follower no longer needs compacted entries;
                                             PROBE when the transfer is reported as finished or failed
 
 Source: Raft §5.3 (nextIndex, matchIndex). The names of the three states come from etcd's raft.
@@ -34,7 +34,7 @@ class Inflight:
     sent: deque[tuple[int, int]] = field(default_factory=deque)
 
     def add(self, last_index: int, size: int) -> None:
-        """Note an append whose last entry is last_index and whose payload is size bytes."""
+        """Record a sent append that ends at ``last_index`` and has ``size`` bytes of payload."""
         self.sent.append((last_index, size))
         self.bytes += size
 
@@ -63,7 +63,8 @@ class Progress:
         match: The highest index that the member is known to have stored.
         active: Whether the member has responded since the last quorum check.
         paused: Whether appends are suspended until the member responds to an append or a heartbeat.
-        sent_commit: The highest commit index that was sent to the member.
+        sent_commit: The commit index that the member is assumed to have received. It is set with each append,
+            heartbeat and snapshot, and capped at ``next`` − 1 after a rejection or a return to probing.
     """
 
     next: int
@@ -107,7 +108,7 @@ class Progress:
         return self.paused or self.state == ProgressState.SNAPSHOT
 
     def on_sent(self, count: int, size: int) -> None:
-        """Note an append of count entries and size payload bytes that starts at next."""
+        """Record that ``count`` entries with ``size`` bytes of payload were sent, starting at index ``next``."""
         if self.state == ProgressState.REPLICATE:
             if count:
                 self.next += count

@@ -13,6 +13,8 @@ It consumes messages and ticks, and produces messages and log entries.
     any            FOLLOWER       it sees a higher term, or the leader of its term    Raft §5.1, §5.2
     LEADER         FOLLOWER       no majority responds for an election timeout        thesis §6.2
 
+If ``pre_vote`` is off, a follower skips PRE_CANDIDATE. If ``check_quorum`` is off, the last row does not apply.
+
 Time is measured in ticks, whose length is up to the caller. The election timeout is randomised with a
 generator that the caller supplies, so a run can be replayed exactly.
 """
@@ -91,7 +93,10 @@ class Raft:
 
         self.outbox: list[Message] = []
         self.outbox_when_durable: list[Message] = []
-        """Replies that vouch for stored state. They are sent, or delivered to this node, only once it is durable."""
+        """Replies to appends and vote requests, including this node's own votes and acknowledgements.
+
+        They are held until the state that they confirm is on disk.
+        """
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
         self.election_timeout = settings.election_ticks
@@ -234,7 +239,8 @@ class Raft:
     def in_lease(self) -> bool:
         """Whether this node has heard from a leader within the minimum election timeout.
 
-        While that lease holds, vote requests for a higher term are ignored (thesis §4.2.3).
+        While that lease holds, vote requests for a higher term are ignored (thesis §4.2.3), except in a
+        leadership transfer. There is no lease if ``check_quorum`` is off.
         """
         heard = self.election_elapsed < self.settings.election_ticks
         return self.settings.check_quorum and self.leader != NOBODY and heard
@@ -264,7 +270,9 @@ class Raft:
     def append_entries(self, entries: list[Entry]) -> None:
         """Assign a term and an index to each new entry, and append them to the leader's log.
 
-        Raises ProposalDropped if they would exceed the limit on uncommitted bytes.
+        Raises ProposalDropped if the entries would exceed the limit on uncommitted bytes. The limit does not
+        apply to empty entries, or while no bytes are uncommitted, so that one large proposal can still
+        succeed.
         """
         size = data_bytes(entries)
         bound = self.settings.uncommitted_bytes_max
@@ -312,7 +320,10 @@ class Raft:
         return True
 
     def _send_snapshot(self, node: int, progress: Progress) -> bool:
-        """Send the latest snapshot (Raft §7). An inactive follower gets none, because the transfer would be wasted."""
+        """Send a follower the latest snapshot (Raft §7), and return whether it was sent.
+
+        An inactive follower is skipped, because the transfer would be wasted.
+        """
         point = self.log.latest_snapshot() if progress.active else None
         if point is None:
             return False
@@ -327,7 +338,7 @@ class Raft:
         return True
 
     def broadcast_append(self) -> None:
-        """Send every follower its next entries, or an empty append if there are none."""
+        """Send every follower that is not paused its next entries, or an empty append if there are none."""
         for node in sorted(self.progress):
             if node != self.id:
                 self.send_append(node, even_empty=True)
@@ -345,8 +356,8 @@ class Raft:
     def applied_to(self, index: int, size: int) -> None:
         """Record that the caller has applied the log up to ``index``.
 
-        If that includes the entry that entered a joint configuration with ``auto_leave``, the leader proposes
-        to leave it.
+        Once the leader has applied the entry that began a joint configuration with ``auto_leave``, the leader
+        proposes to leave that configuration.
 
         Args:
             size: The payload bytes of the newly applied entries.

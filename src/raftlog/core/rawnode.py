@@ -141,10 +141,10 @@ class RawNode:
         self._raft.tick()
 
     def step(self, message: Message) -> None:
-        """Process a message from a peer. If one of the following is raised, nothing has changed.
+        """Process a message from a peer. If an exception below is raised, the Raft state is unchanged.
 
         Raises:
-            UnknownPeer: The message is a reply from a node that is not a member.
+            UnknownPeer: The message is a reply from a non-member, or from a member with another data directory.
             ValueError: The message is of a kind that peers must not send.
             ProposalDropped: The message is a forwarded proposal that cannot be accepted.
         """
@@ -232,8 +232,9 @@ class RawNode:
     def may_reach(self, message: Message, store: str) -> bool:
         """Return whether an outgoing message may be sent to a recipient whose data directory has the id ``store``.
 
-        The leader's record of a member's log is wrong once that member's disk has been wiped. The member
-        would mistake the leader's messages for evidence that its log is corrupt.
+        Appends, heartbeats and snapshots go only to a member that still has its recorded data directory.
+        After a disk wipe, the leader's record of the member's log is wrong, and the member would mistake
+        those messages for evidence that its log is corrupt.
         """
         raft = self._raft
         return message.kind not in _LEADS or (

@@ -44,7 +44,7 @@ class PendingReads:
             self._by_round[round_mark] = read
 
     def ack(self, node: int, round_mark: bytes) -> dict[int, bool]:
-        """Record a node's acknowledgement, and return all of the round's. Return {} if the round is not pending."""
+        """Record a node's acknowledgement, and return the round's acknowledgements, or {} if it is not pending."""
         read = self._by_round.get(round_mark)
         if read is None:
             return {}

@@ -15,7 +15,7 @@ class Settings:
     Attributes:
         election_ticks: A follower starts an election after hearing nothing from a leader for a random time
             between election_ticks and 2 × election_ticks − 1 ticks.
-        append_bytes_max: The limit on the payload of one APPEND.
+        append_bytes_max: The limit on the payload of one APPEND. A larger entry is sent alone.
         inflight_max: The limit on the number of unacknowledged APPENDs to one follower.
         inflight_bytes_max: The limit on their total payload, or 0 for no limit.
         uncommitted_bytes_max: The limit on the leader's uncommitted payload, or 0 for no limit. Further
@@ -41,7 +41,8 @@ class Settings:
     eager_commit: bool = True
     """Whether the leader sends each new commit index to the followers at once.
 
-    Otherwise they learn it from the next append or heartbeat, which halves the number of messages.
+    If this is off, the followers learn the index from the next append or heartbeat, which halves the number
+    of messages.
     """
 
 

@@ -18,7 +18,7 @@ class Storage(Protocol):
     """
 
     def initial(self) -> tuple[HardState, Membership]:
-        """Return the hard state and the membership as of the last snapshot."""
+        """Return the stored hard state, and the membership that the last snapshot recorded."""
         ...
 
     @property

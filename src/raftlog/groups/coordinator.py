@@ -70,7 +70,7 @@ class Coordinator:
             del self.active[name]
 
     def stored(self, name: str, outcome: Outcome, now: float) -> None:
-        """Handle the outcome of a group's proposed command, which was applied or has failed as far as is known."""
+        """Handle the outcome of a group's proposed command. After an error, the command may still take effect."""
         group = self.active[name]
         group.stored(outcome, self._stored().get(name), now)
         self._gather(group)

@@ -12,7 +12,7 @@ class Join:
     """A JoinGroup request.
 
     Attributes:
-        member: The consumer's description of itself. Its id is "" if it has none yet.
+        member: The joining consumer. Its ``id`` is "" if no member id has been assigned yet.
         new_id: The id to assign if the member has none.
         comes_again: Whether the consumer must repeat the request with its new id before it becomes a member
             (KIP-394). A lost response then leaves no orphaned member behind.

@@ -232,7 +232,7 @@ class Rebalance:
         self._release(seat, _REBALANCING)
         seat.renew(now)
         if same and (self.phase == Phase.SYNCING or (self.phase == Phase.STABLE and not leads)):
-            # The member is retrying because the response was lost.
+            # The member is retrying after a lost response, so repeat the response without a rebalance.
             self._answer(ticket, self._joined(seat.member))
             return
         seat.member = replace(join.member, instance=seat.member.instance, assignment=seat.member.assignment)
@@ -268,7 +268,7 @@ class Rebalance:
         return protocol == self.group.protocol and same_topics
 
     def _put(self, old: str, member: Member, now: float) -> None:
-        """Replace the seat of the member id ``old`` with one for ``member``, keeping its position and assignment."""
+        """Replace the member with the id ``old`` by ``member``, which inherits its join order and assignment."""
         assignment = self._seats[old].member.assignment
         taken = _Seat(replace(member, assignment=assignment), inf)
         taken.renew(now)
@@ -298,7 +298,7 @@ class Rebalance:
         return max((seat.member.rebalance_ms for seat in self._seats.values()), default=0) / 1000
 
     def _maybe_begin(self, now: float) -> None:
-        """Begin a generation once all members have joined. On timeout, drop the dynamic members that have not."""
+        """Begin a generation once all members have joined. On timeout, drop the absent dynamic members and begin."""
         if self.phase != Phase.JOINING or now < self._not_before:
             return
         missing = [key for key, seat in self._seats.items() if seat.joining is None]

@@ -13,7 +13,7 @@ _HEAD: Final = struct.Struct(">hi")
 """The version and the number of topics. Every version of a subscription begins with its list of topics."""
 _LENGTH: Final = struct.Struct(">H")
 _TOPICS_MAX: Final = 25_000
-"""Bounds the time that one member's metadata takes to read."""
+"""The limit on the topics in one member's subscription, which bounds the time to parse its metadata."""
 
 
 def subscribed_topics(group: Group, members: Iterable[Member]) -> set[bytes] | None:

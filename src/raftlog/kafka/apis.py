@@ -123,5 +123,5 @@ APIS: Final[dict[int, Api]] = {
 """Every supported API, by its key.
 
 Produce 0 to 2 and SaslHandshake 0 are answered with an error. They are advertised only because librdkafka
-mistakes a broker without them for an old one.
+mistakes a broker without them for an old Kafka version.
 """

@@ -4,8 +4,9 @@
     arriving    bytes of large requests that have been received only in part
 
 A delayed request stays in its client's socket, so TCP slows down that client and no other. A client that
-reads its responses is never delayed by those that do not, but it gets smaller fetch responses while the node
-is over its limit. If that is not enough, the connection that has had unread responses for longest is closed.
+reads its responses is never delayed by other clients' unread responses, but it gets smaller fetch responses
+while the node is over its limit. If that is not enough, the connection that has had unread responses for
+longest is closed.
 """
 
 from __future__ import annotations
@@ -28,8 +29,10 @@ large batch.
 class Client(Protocol):
     """A client connection, as backpressure accounts for it.
 
-    ``host`` is the client's address. ``unread`` and ``arriving`` are the byte counts from the module
-    docstring.
+    Attributes:
+        host: The client's address.
+        unread: The bytes of responses that the client has not read and that do not fit in its socket.
+        arriving: The bytes reserved for a large request that has been received only in part.
     """
 
     host: str
@@ -52,7 +55,7 @@ class Backpressure:
         """The number of connections whose reading is paused."""
         self._unread_by_host: Counter[str] = Counter()
         self._lagging: dict[Client, None] = {}
-        """The clients with unread responses, starting with the one that has had them for longest."""
+        """The clients with unread responses, in the order in which they fell behind."""
 
     @property
     def is_full(self) -> bool:

@@ -82,8 +82,8 @@ class KafkaBroker:
         """Return the members that have no connection to or from this node. A known leader is never included.
 
         A node that has not joined the cluster knows nothing about the others, so it returns only itself,
-        which sends clients to the other nodes. A node that is shutting down does the same. It closes its
-        links, and must not leave a client with itself as the only broker.
+        which sends clients to the other nodes. A node that is shutting down also returns only itself. Its
+        links are closing, so it would otherwise report every other member as offline.
         """
         is_leaving = self.node.stopped.is_set() and not any(shard.core.leads for shard in self.node.shards)
         if is_leaving or not self.has_joined:

@@ -43,7 +43,7 @@ class ConfigValue(NamedTuple):
 
 
 class ConfigEntry(NamedTuple):
-    """A setting. ``values`` has one element for each source that sets it, and the first one is in effect."""
+    """A setting of a topic or broker. ``values`` has its value from each source; the first value is in effect."""
 
     type: ConfigType
     documentation: str
@@ -84,7 +84,7 @@ _CHOSEN: Final = {
         "The size at which a partition starts a new file.",
     ),
 }
-"""For each of SETTINGS, the name of the broker setting that gives its default, its type and its documentation."""
+"""The configurable topic settings (SETTINGS), each with its broker-level name, type and documentation."""
 _CONSTANT: Final = {
     "compression.type": (
         "compression.type",
@@ -133,7 +133,10 @@ _CONSTANT: Final = {
 
 
 def stored_key(name: str) -> str:
-    """Return a setting's key in Topic.settings. For a fixed setting, that records only that it was set explicitly."""
+    """Return a setting's key in ``Topic.settings``.
+
+    If raftlog fixes the setting's value, the key only records that a client set it explicitly.
+    """
     return name if name in SETTINGS or name == MIN_INSYNC else f"named:{name}"
 
 

@@ -83,7 +83,10 @@ class FetchService:
             shard.ready_loop.on_applied.append(partial(self._wake, shard))
 
     def fetch(self, pending: PendingFetch) -> None:
-        """Answer a fetch as soon as ``bytes_min`` of records are available, or after ``wait_ms`` at the latest."""
+        """Answer a fetch as soon as ``bytes_min`` of records are available, or after waiting for ``wait_ms``.
+
+        A replica that may be stale first confirms that it is up to date, which can add up to _CONFIRM_S.
+        """
         self.count += 1
         self._unanswered[pending.owner] = pending
         for wanted in pending.fetch.wanted:
@@ -128,8 +131,8 @@ class FetchService:
         bound_s = self._settings.fetch_staleness_ms / 1000
         if not bound_s or (not shard.core.leads and time.monotonic() - self._confirmed_at[shard] > bound_s):
             return True
-        # The consumer may have read further on another node than a follower or a new leader has applied. If
-        # it got OFFSET_OUT_OF_RANGE, it would reset its position to the start or the end.
+        # Confirm before reporting an unknown partition or offset. The consumer may have read further on
+        # another node than this node has applied, and OFFSET_OUT_OF_RANGE would make it reset its position.
         return any(
             (partition := shard.machine.partition(wanted.topic, wanted.partition)) is None
             or not partition.start <= wanted.offset <= partition.end
@@ -137,7 +140,7 @@ class FetchService:
         )
 
     def _confirm(self, pending: PendingFetch, asked: set[Shard]) -> None:
-        """Serve a fetch after a linearizable read on the ``asked`` shards. Those that fail or time out are refused."""
+        """Serve a fetch after a linearizable read on each ``asked`` shard. A shard whose read fails is not served."""
         asked_at = time.monotonic()
 
         def confirmed(shard: Shard, outcome: Outcome) -> None:
@@ -180,7 +183,7 @@ class FetchService:
     def _closer_replica(self, shard: Shard, rack: str) -> int:
         """Return a caught-up follower in the consumer's rack, or NO_REPLICA.
 
-        Only a leader in another rack redirects.
+        A consumer is redirected only if this node is the leader and is in a different rack from the consumer.
         """
         if not rack or rack == self._node.config.rack or not shard.core.leads:
             return NO_REPLICA
@@ -198,7 +201,10 @@ class FetchService:
         return max(near, key=lambda node: progress[node].match, default=NO_REPLICA)
 
     def _is_due(self, pending: PendingFetch) -> bool:
-        """Return whether the fetch should be answered now, because it has an error or enough records."""
+        """Return whether the fetch should be answered now, because it has an error or enough records.
+
+        A fetch with any records is also due if they span two files, or if counting them exceeds a time slice.
+        """
         fetch, size, until = pending.fetch, 0, time.thread_time() + SLICE_S
         for shard, all_wanted in pending.by_shard.items():
             is_served = self._may_serve(shard)
@@ -223,7 +229,7 @@ class FetchService:
     def _wake(self, shard: Shard) -> None:
         """After entries were applied, recheck the fetches that wait for a changed partition.
 
-        The others cost nothing.
+        The other fetches are skipped, unless this node can no longer serve the shard.
         """
         changed, woken = self._changed[shard], self._waiting[shard]
         if woken and self._may_serve(shard):

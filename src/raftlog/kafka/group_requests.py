@@ -102,7 +102,7 @@ async def sync_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
 
 
 async def heartbeat(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Record that a member is alive. The response tells it whether it must rejoin."""
+    """Record that a member is alive. The response indicates whether the member must rejoin."""
     event = Heartbeat(request.member_id, getattr(request, "group_instance_id", None), request.generation_id)
     reply = await _ask(broker, request.group_id, event)
     return make(types.HeartbeatResponse, throttle_time=NO_THROTTLE, error_code=code(reply.error))
@@ -167,12 +167,12 @@ def _partitions(request: Any) -> dict[tuple[str, int], Any]:
 def offsets_to_commit(
     broker: KafkaBroker, request: Any
 ) -> tuple[dict[tuple[str, int], Committed], dict[tuple[str, int], str]]:
-    """Return the offsets of a request that may be committed, and the errors of the others."""
+    """Return the offsets in a request that may be committed, and the error of each rejected partition."""
     at_ms = int(time.time() * 1000)
     retention = getattr(request, "retention_time", _DEFAULT_RETENTION)
     if retention != _DEFAULT_RETENTION:
-        # The state machine has one retention time for all offsets, so a custom one is implemented by shifting
-        # the commit's timestamp.
+        # The state machine has one retention time for all offsets, so a custom retention is implemented by
+        # shifting the commit's timestamp.
         at_ms += _milliseconds(retention) - int(broker.groups.settings.offsets_retention_s * 1000)
     denied = group_denied("read", request.group_id)
     errors: dict[tuple[str, int], str] = {}

@@ -44,9 +44,10 @@ class GroupService:
     # --- coordinator lifecycle ----------------------------------------------------------------------------
 
     def _now(self) -> float:
-        """Return the coordinator's time, which does not advance while this process is stalled.
+        """Return the coordinator's time in seconds, which advances by only _STALL_S over a stall of this process.
 
-        Otherwise the sessions of members whose heartbeats could not be processed would expire.
+        Otherwise a stall would expire the sessions of members whose heartbeats could not be processed.
+        ``tick()`` detects the stall and corrects the time.
         """
         return time.monotonic() - self._stalled_s
 
@@ -193,7 +194,7 @@ class GroupService:
         """Wait until the coordinator is loaded and all earlier commits are applied. Return the error, or ""."""
         if not self._ready_loop.core.leads:
             return "NOT_COORDINATOR"
-        self.current()  # On a new leader this starts loading, whose read completes before the one below.
+        self.current()  # A new leader starts to load the groups here, and finishes before the read below.
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.read(lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error

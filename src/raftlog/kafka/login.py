@@ -20,7 +20,7 @@ from raftlog.security.users import User, Users
 
 SASL_HANDSHAKE, SASL_AUTHENTICATE = 17, 36
 MECHANISMS: Final = (SHA_256, SHA_512, "PLAIN")
-"""PLAIN is offered for clients with a broken SCRAM implementation. All mechanisms are used only over TLS."""
+"""The supported SASL mechanisms, which are used only over TLS. PLAIN is for clients whose SCRAM is broken."""
 _WRONG: Final = "wrong user name or password"
 _OLD_CLIENT: Final = (
     "invalid SCRAM nonce, as sent by librdkafka before 2.6.1; upgrade the client, or use the PLAIN mechanism"

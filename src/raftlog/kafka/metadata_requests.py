@@ -102,7 +102,10 @@ def _refuse_topic_ids(request: Any, types: ModuleType) -> Any:
 
 
 async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: bool) -> dict[bytes, str]:
-    """Auto-create the missing topics if that is allowed, and return each topic's error other than not existing."""
+    """Auto-create the missing topics if that is allowed, and return the errors by topic.
+
+    A topic that is merely missing gets no error here, because ``_describe_topic()`` reports that.
+    """
     errors, missing, turns = {}, [], broker.node.turns
     async for name in turns.each(names):
         if denied := topic_denied("describe", name.decode()):
@@ -131,8 +134,8 @@ async def _find(broker: KafkaBroker, names: Iterable[bytes], *, auto_create: boo
 async def _create(broker: KafkaBroker, names: Collection[bytes]) -> None:
     """Create topics and wait until they exist, even if an election intervenes.
 
-    Kafka instead responds at once with one of two retriable errors. However, kafka-python raises either of
-    them to the application while it is looking for a coordinator, and kafkajs does not retry one of them.
+    Kafka instead responds at once with one of two retriable errors. However, kafka-python passes both
+    errors to the application while it is looking for a coordinator, and kafkajs retries only one of the two.
     """
     catalog, deadline = broker.node.catalog, time.monotonic() + election_wait_s(broker)
     missing = set(names)

@@ -27,7 +27,7 @@ _DEBUGGER: Final = -2
 async def _up_to_date(
     broker: KafkaBroker, partitions: Iterable[tuple[str, int]], *, leader_only: bool = True
 ) -> set[Shard]:
-    """Do a linearizable read on the partitions' shards (thesis §6.4), and return those on which it succeeded."""
+    """Do a linearizable read on the partitions' shards (thesis §6.4), and return the shards that succeeded."""
 
     async def confirm(shard: Shard) -> bool:
         return (shard.core.leads or not leader_only) and not (await ask(shard.ready_loop.read, 5.0)).error
@@ -54,7 +54,7 @@ def _epochs(partition: Partition, term: int) -> list[tuple[int, int]]:
 
 
 async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Return the earliest or latest offset, the offset for a timestamp, or that of the highest timestamp.
+    """Return the earliest or latest offset, the offset for a timestamp, or the offset of the highest timestamp.
 
     The read is linearizable.
     """
@@ -125,7 +125,7 @@ async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: Modu
     """Return the end offset of a leader epoch.
 
     Consumers ask after a leader change, to detect whether records that they have read were truncated
-    (KIP-320). In raftlog, that never happens.
+    (KIP-320). raftlog serves only committed records, so leader changes never truncate them.
     """
     served = await _up_to_date(
         broker, ((topic.topic, asked.partition) for topic in request.topics for asked in topic.partitions)

@@ -17,9 +17,15 @@ _I16: Final = struct.Struct(">h")
 _I32: Final = struct.Struct(">i")
 _I64: Final = struct.Struct(">q")
 _ELEMENTS_MAX: Final = 20_000
-"""The limit on the elements of all lists in a request. It allows every partition, each under its own topic entry."""
+"""The limit on the elements of all lists in a request.
+
+It is enough to list every partition of a full cluster, even with a separate topic entry for each partition.
+"""
 PRODUCE_VERSION_MIN: Final = 3
-"""Earlier versions use an older message format. They are parsed only so that they can be rejected."""
+"""The first supported Produce version.
+
+Earlier versions use an older message format. They are parsed only so that they can be rejected.
+"""
 _PRODUCE_VERSION_MAX: Final = 8
 _FULL_FETCH_EPOCHS: Final = (0, -1)
 """The session epochs of a fetch that lists all its partitions (KIP-227)."""

@@ -4,8 +4,8 @@ A run is a series of pipelined requests that differ only in their correlation id
 admitted once, replicated as one log entry and answered in one step, so each additional request costs little
 more than its checksum.
 
-The batches of a run succeed or fail together. That does not hold for the batches of an idempotent producer,
-so each of those is a separate run.
+The batches of a run succeed or fail together. An idempotent producer's batches are deduplicated
+individually, so each of them is a separate run.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class ProduceRun:
         Args:
             records: The number of records in the first request.
             requests_max: The limit on the number of requests in the run.
-            bytes_max: The limit on the total size of its batches.
+            bytes_max: The limit on the total size of the run's batches. RUN_BYTES_MAX applies too.
 
         Returns:
             The run's total number of records and bytes.
@@ -130,7 +130,7 @@ class ProduceRun:
 def _response(
     version: int, topic: bytes, partition: int, error: int, start: int
 ) -> tuple[bytes, bytes, bytes]:
-    """Return the fixed parts of a response: its length, the bytes from correlation id to offset, and the rest."""
+    """Return the parts that a run's responses share: the length, and the body before and after the base offset."""
     body = write_produce(version, [Produced(PartitionData(topic, partition, b""), error, -1, start)])
     at = _OFFSET_IN_RESPONSE + len(topic)
     return (4 + len(body)).to_bytes(4), body[:at], body[at + 8 :]

@@ -129,11 +129,11 @@ class ProduceService:
         return steps(), finish
 
     def in_sequence(self, partition: Partition, data: PartitionData, command: bytes) -> bytes:
-        """Return an admitted batch's command, guarded if the batch could overtake its producer's first (KAFKA-15591).
+        """Return a batch's command, with a guard if it could overtake its producer's first batch (KAFKA-15591).
 
         A partition that has never had a batch cannot have forgotten a producer, so every producer must start
-        there at sequence 0. Whether an earlier batch is still in flight is known only when this one is
-        applied, so the state machine makes the check.
+        there at sequence 0. Whether an earlier batch is still in flight is known only when this batch is
+        applied, so the state machine makes the check (see ``commands.unless_first()``).
 
         A topic that was deleted and recreated is exempt. Its producers continue their sequences, and
         librdkafka treats a rejection as fatal.
@@ -170,7 +170,7 @@ class ProduceService:
     def _append(
         self, user: User, produce: Produce, data: PartitionData, answer: Callable[[Produced], None]
     ) -> Generator[ProduceStep, None, BatchRefusal | None]:
-        """Validate and propose a batch, or return its rejection. Once proposed, its content is not validated again."""
+        """Validate and propose a batch, or return its rejection. Nothing validates the content after this."""
         if not user.topics.allows("write", data.topic):
             return BatchRefusal("TOPIC_AUTHORIZATION_FAILED")
         shard = self._node.shard_of(data.topic, data.partition)

@@ -30,7 +30,7 @@ class Schema(NamedTuple):
         request: The request class.
         types: The module that contains the response classes.
         tagged: Whether this version has tagged fields (KIP-482), in which case its headers have them too.
-            raftlog skips those of a request, and writes none.
+            raftlog skips the tagged fields of a request, and writes none.
     """
 
     request: Any
@@ -73,11 +73,11 @@ def packed(message: Any) -> bytes:
 
 
 async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) -> bytes:
-    """Return the response to an unsupported request, with UNSUPPORTED_VERSION in every error field.
+    """Return the response to an unsupported request, with UNSUPPORTED_VERSION in every error code field.
 
     If the connection were closed instead, the client would assume a network failure and retry forever. An
-    error is something that it can report. For a key or version that Kafka does not define, the response is
-    just the error code.
+    error code lets the client report the problem. For a key or version that Kafka does not define, the
+    response is just the error code.
 
     Args:
         at: The position in ``data`` at which the client id ends.

@@ -43,9 +43,12 @@ _SWEEP_S: Final = 0.1
 _ARRIVAL_S: Final = 60.0
 """The time within which a large request must be received completely."""
 _TINY_BYTES: Final = 4 << 10
-"""Responses up to this size count as unread only once more than SMALL_BYTES of them are buffered."""
+"""The size up to which a response is not counted as unread, until the send buffer exceeds SMALL_BYTES."""
 _TLS_WRITE_BYTES: Final = 256 << 10
-"""The limit on one write to a TLS transport, whose buffer size omits the write that filled the socket."""
+"""The limit on the bytes in one write to a TLS transport.
+
+The transport's reported buffer size omits the write that filled the socket, so that write must be small.
+"""
 _LOGIN_S: Final = 10.0
 _LOGIN_BYTES_MAX: Final = 4 << 10
 _LOGIN_REQUESTS_MAX: Final = 8
@@ -306,7 +309,7 @@ class ClientConnection(asyncio.Protocol):
                 self.close()
             except MemoryError:
                 self.out_of_memory()
-            except Exception as error:  # noqa: BLE001 - the client must not wait for ever, and the node decides
+            except Exception as error:  # noqa: BLE001 - the loop's handler decides whether the node stops
                 self.close()
                 loop.call_exception_handler({"message": "a request failed", "exception": error})
 
@@ -330,7 +333,8 @@ class ClientConnection(asyncio.Protocol):
         if slot.answer is not None:
             return
         slot.answer = answer
-        # The callback refers to the slot, so every request would otherwise leave a reference cycle.
+        # Drop the timeout callback. It refers to the slot, so every request would otherwise leave a reference
+        # cycle.
         slot.late = None
         slots = self._slots
         if self._transport is None or slots[0] is not slot:
@@ -393,7 +397,7 @@ class ClientConnection(asyncio.Protocol):
             self._transport.abort()
 
     def out_of_memory(self) -> None:
-        """Drop this client instead of stopping the node, or the same request would stop each new leader in turn."""
+        """Drop this client after a MemoryError. If the node stopped, the retries would stop each new leader in turn."""
         self._buffer.clear()
         log.error("out of memory while handling a request")
         self.abort()

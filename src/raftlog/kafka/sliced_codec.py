@@ -24,10 +24,13 @@ from raftlog.errors import ProtocolError
 from raftlog.turns import Turns
 
 ELEMENTS_MAX: Final = 25_000
-"""The limit on the elements of all lists in a request. It allows every partition, each under its own topic entry."""
+"""The limit on the elements of all lists in a request.
+
+It is enough to list every partition of a full cluster, even with a separate topic entry for each partition.
+"""
 RESPONSE_BYTES_MAX: Final = 100 << 20
 _DURATION_MS_MAX: Final = 1 << 50
-"""About 35,000 years."""
+"""The limit to which durations are clamped so that they fit in a timedelta. It is about 35,000 years."""
 
 
 class FieldLayout(NamedTuple):
@@ -79,7 +82,7 @@ class SlicedReader:
 
     Args:
         at: The position at which to start reading.
-        elements_max: The limit on the elements of all its lists together.
+        elements_max: The limit on the total number of list elements in the request.
     """
 
     def __init__(self, data: bytes, at: int, turns: Turns, elements_max: int = ELEMENTS_MAX) -> None:

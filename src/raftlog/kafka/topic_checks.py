@@ -1,7 +1,7 @@
 """Validates the names, limits and replica assignments of new topics and partitions. This module does no I/O.
 
-Every node stores every partition, so a replica assignment is only validated. Its only effect is that its
-length sets the number of partitions.
+Every node stores every partition, so a replica assignment is only validated. The assignment has no
+effect, except that its length sets the number of partitions.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Handlers for the requests that describe and alter settings.
 
 A topic can override its retention and compaction settings. Any other setting is accepted only with a value
-that raftlog satisfies anyway.
+that matches how raftlog already behaves.
 """
 
 from __future__ import annotations
@@ -85,7 +85,8 @@ def requested(
     if (changes.get(CLEANUP_POLICY) or 0) & POLICIES["compact"] and not version.allows(Version.COMPACTION):
         return {}, version.refusal(Version.COMPACTION)
     if changes and not version.allows(Version.DELETION):
-        # Members with the oldest version cannot store settings. Values that apply anyway need not be stored.
+        # Members with the oldest version cannot store settings. Reject changes to configurable settings, and
+        # accept the other settings without storing them, because their values are already in effect.
         return {}, version.refusal(Version.DELETION) if changes.keys() & SETTINGS.keys() else ""
     return changes, ""
 

@@ -28,7 +28,7 @@ async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType)
     """Assign a producer id and epoch.
 
     With a transactional id, this also fences the previous holder and aborts its open transaction. A new
-    producer id is 62 random bits, so allocating one needs no consensus.
+    producer id is 62 random bits, so allocating it needs no consensus.
     """
     name, holder = request.transactional_id, ProducerEpoch(secrets.randbits(62), 0)
     known = _producer(request) if hasattr(request, "producer_id") else _NOBODY
@@ -67,7 +67,7 @@ def _timeout_ms(request: Any) -> int:
 
 
 async def add_partitions_to_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Add either all or none of the requested partitions to a transaction. Even an empty list begins one."""
+    """Add either all or none of the requested partitions to a transaction. Even an empty list begins a transaction."""
     name = request.v3_and_below_transactional_id
     who = ProducerEpoch(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch)
     denied = broker.transactions.refusal(CALLER.get().user, name.encode())
@@ -125,7 +125,7 @@ async def txn_offset_commit(broker: KafkaBroker, request: Any, types: ModuleType
     offsets, errors = ({}, {}) if error else offsets_to_commit(broker, request)
     if offsets:
         error = await _commit_offsets(broker, request, offsets)
-    if error:  # As in Kafka, an error of the transaction or the group comes before one of the metadata.
+    if error:  # As in Kafka, a transaction or group error takes precedence over a metadata error.
         errors = {place: own for place, own in errors.items() if own != "OFFSET_METADATA_TOO_LARGE"}
     topics = tuple(
         make(

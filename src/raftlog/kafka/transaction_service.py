@@ -31,7 +31,7 @@ _ARRIVAL_S: Final = 0.02
 """How long ``drain()`` waits for the EndTxn of a client that has just found this node to be the coordinator."""
 _DRAIN_S: Final = 1.0
 _NO_CONNECTION: Final = -1
-"""A token that no connection has."""
+"""A value for ``Origin.token`` that matches no connection."""
 
 
 class ProducerConnection(Protocol):
@@ -120,14 +120,14 @@ class TransactionService:
         return UNKNOWN
 
     def _elected(self) -> None:
-        """Retire connections before any client can learn that this node is the coordinator."""
+        """Call ``_retire_connections()`` before any client can learn that this node is the coordinator."""
         self.retired = set()
         self._retire_connections()
 
     def _applied(self) -> None:
-        """Retire connections again when this leader applies its term's first entry.
+        """Repeat ``_retire_connections()`` when this leader applies its term's first entry.
 
-        The entries before that one may have begun more transactions.
+        Earlier entries, which were not yet applied at the election, may have begun more transactions.
         """
         ready_loop = self._ready_loop
         if ready_loop.applied_term != self._term:
@@ -139,7 +139,7 @@ class TransactionService:
         """Close the connections that cannot end the transactions that this leader has inherited.
 
         Clients keep connections to followers open. An EndTxn on such a connection would be rejected as stale,
-        and kafkajs does not resend it. It does, however, replace a connection that was closed beforehand.
+        and kafkajs does not resend it. kafkajs does, however, replace a connection that was closed beforehand.
         """
         inherited = self._machine.transactions.open()
         newest = max((one.index for one in inherited), default=0)

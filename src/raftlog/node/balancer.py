@@ -29,7 +29,10 @@ class LeaderBalancer:
         self._core, self._election_ticks = core, election_ticks
         self._patience = _PATIENCE_TIMEOUTS
         self._credit: dict[int, int] = {}
-        """For each preferred voter, the number of ticks in which it kept up, minus those in which it did not."""
+        """The credit of each voter that is preferred to this node.
+
+        It rises by one on each tick on which the voter keeps up, and otherwise falls by one, down to 0.
+        """
 
     def tick(self, order: Sequence[int]) -> None:
         """Update each preferred voter's credit, and start a transfer if one has enough.

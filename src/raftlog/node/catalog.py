@@ -45,7 +45,7 @@ class Catalog:
         self._proposing: set[Shard] = set()
 
     def tick(self) -> None:
-        """Bring the shards that this node leads up to date."""
+        """Propose the latest catalog changes in each shard that this node leads and that lacks them."""
         for shard in self._copies:
             is_behind = shard.machine.catalog_version < self._source.catalog_version
             if is_behind and shard.core.leads and shard not in self._proposing:
@@ -82,7 +82,7 @@ class Catalog:
     async def change(self, command: bytes, timeout_s: float) -> Outcome:
         """Commit a topic command to shard 0.
 
-        A follower forwards it, and learns the outcome when it applies the entry.
+        A follower forwards the command to the leader, and learns the outcome by applying the entry.
         """
         core, ready_loop = self._controller.core, self._controller.ready_loop
         if core.leads:

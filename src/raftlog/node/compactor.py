@@ -60,7 +60,7 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
                 try:
                     await CompactionPass(topic, number, commit, now_ms).run()
                 except (OSError, RaftlogError, MemoryError) as error:
-                    # If the error stopped the node, it would stop each new leader in turn.
+                    # Only log the error. If it stopped this node, it would also stop each new leader in turn.
                     log.warning(
                         "compaction of %s/%d stopped and will be retried: %s",
                         topic.name.decode(),
@@ -87,7 +87,8 @@ class CompactionPass:
     async def run(self) -> None:
         """Run the pass. Raises OSError or RaftlogError if the files or the topic are deleted, or leadership is lost."""
         sealed = await self._step(CompactionStep.SEAL)
-        # Only after SEAL is a new leader certain to have applied all the steps of earlier leaders.
+        # Read the progress after SEAL, because until then a new leader may not have applied earlier leaders'
+        # steps.
         self._before = self._partition.compacted
         self._expired_end = self._topic.expired_tombstones_end(self._partition, self._now_ms())
         pieces = [piece for piece in self._partition.pieces() if piece.base < sealed]
@@ -101,13 +102,17 @@ class CompactionPass:
             done = self._before._replace(end=end, at_ms=now_ms)  # The older tombstones keep their timestamp.
         else:
             done = Compacted(end, now_ms, end, now_ms)
-        # The remaining records have waited just as long, so the time of the last pass is not reset.
+        # If the pass stopped early, keep the time of the previous pass, because the remaining records have
+        # been waiting for compaction since then.
         if end < sealed:
             done = done._replace(at_ms=self._before.at_ms)
         await self._step(CompactionStep.COMPACTED, done)
 
     async def _read_keys(self, pieces: list[Piece], sealed: int) -> int:
-        """Record the last offset of each key among the uncompacted records. Return the offset at which that stopped."""
+        """Record the last offset of each key among the uncompacted records, and return the offset where reading ended.
+
+        Reading ends at ``sealed``, at the first open transaction, or after about KEYS_MAX keys.
+        """
         decided = self._partition.transactions.decided_end(sealed)
         for position, piece in enumerate(pieces, 1):
             if (pieces[position].base if position < len(pieces) else sealed) <= self._before.end:
@@ -186,7 +191,8 @@ class CompactionPass:
             return batch
         is_quick = not kept or (not is_packed(batch) and len(batch) < CHUNK_BYTES)
         cleaned = with_only(batch, kept) if is_quick else await asyncio.to_thread(with_only, batch, kept)
-        # gzip can compress far worse than the producer's lz4, and the result might not fit in a log entry.
+        # Keep the original batch if the rewritten batch is much larger and so might not fit in a log entry.
+        # Rewriting replaces lz4 and snappy with gzip, which can compress far worse.
         if len(cleaned) > len(batch) + CHUNK_BYTES:
             self._met_unreadable = True
             return batch

@@ -33,7 +33,7 @@ Versions that predate sharding reject a directory or a peer that has the second 
 _GUARDED: Final = "of a newer raftlog: upgrade this node"
 """The format of a directory that versions before Version.GUARDED must not open.
 
-They reject it as an unknown format, and print this text in the error message.
+Those versions reject the value as an unknown format, and print it in their error message.
 """
 
 

@@ -1,9 +1,9 @@
 """Writes batches to the WAL: in the event loop while the disk is fast, and in a writer thread while it is slow.
 
-A fast sync takes less time than two thread switches. A slow sync must not block heartbeats, or one leader
-after another would be deposed because of its disk. After one slow sync, the following writes therefore go to
-the thread. Writes that create a segment go there too. Another thread deletes old segments, which can take a
-second on a busy disk.
+A fast sync takes less time than two thread switches. A slow sync must not block heartbeats, or slow disks
+would depose one leader after another. After one slow sync, the following writes therefore go to the thread.
+Writes that create a segment go there too. Another thread deletes old segments, which can take a second on a
+busy disk.
 
 With several shards, one batch holds everything that they submit during one iteration of the event loop, or
 while the previous write is in progress.
@@ -48,7 +48,7 @@ class LogWriter:
         self.seconds = Histogram()
         """The duration of each write, including its sync."""
         self.is_busy = False
-        """Whether the thread is writing. The WAL's segments must not be modified while it is."""
+        """Whether the thread is writing. The WAL's segments must not be modified in the meantime."""
         self._before_batch = before_batch
         self._loop = asyncio.get_running_loop()
         self._gathers = len(wal.logs) > 1
@@ -98,7 +98,7 @@ class LogWriter:
             self._before_batch()
             if self._failure is None and not self._begin([write for write, _ in gathered], waiting):
                 return
-        except Exception as error:  # noqa: BLE001 - each shard stops with it
+        except Exception as error:  # noqa: BLE001 - any error must stop every shard
             self._failure = error
         self._tell(waiting)
 
@@ -160,7 +160,7 @@ class LogWriter:
                 self._write(data)
                 if has_rolled and self.wal.has_obsolete:
                     self._remover.submit(self._remove_obsolete)
-            except Exception as error:  # noqa: BLE001 - the node stops with it
+            except Exception as error:  # noqa: BLE001 - any error must stop the node
                 failure = error
             if not self._loop.is_closed():
                 self._loop.call_soon_threadsafe(self._written, waiting, failure)

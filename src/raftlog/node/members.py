@@ -1,8 +1,8 @@
 """Cluster membership: the members' addresses, and adding, removing and replacing members.
 
 A change is made in shard 0. Every other shard has its own Raft configuration, which follows shard 0's by
-single-node changes (thesis §4.1). Each such step is safe on its own, so it matters only for liveness which
-node proposes it and how often.
+single-node changes (thesis §4.1). Each such step is safe on its own, so safety does not depend on which node
+proposes a step or how often.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _RETRY_S: Final = 0.5
 def next_change(have: Membership, want: Membership) -> Change | None:
     """Return the next single-node change that moves ``have`` towards ``want``.
 
-    Return None if no change is needed, or if either membership has not recorded its stores yet.
+    Return None if no change is needed, or if either membership has not recorded its data directory ids yet.
     """
     old, new = dict(have.stores), dict(want.stores)
     if not old or not new:
@@ -56,7 +56,7 @@ class Members:
         self._following: dict[Shard, asyncio.Task[None]] = {}
 
     def addresses(self) -> dict[int, dict[str, Any]]:
-        """Return the addresses of the members of all shards. Those given to add-node override the config file."""
+        """Return the addresses of the members of all shards. Addresses from add-node override the config file."""
         known, members = dict(self._configured), set[int]()
         for shard in reversed(self._shards):
             known |= shard.machine.addresses
@@ -119,7 +119,7 @@ class Members:
         return outcome if not outcome.value or await comes_true(self._agree, timeout_s) else UNKNOWN
 
     async def replace(self, node: int, timeout_s: float) -> Outcome:
-        """Accept a member's new, empty data directory in place of its lost one, by removing and re-adding the node."""
+        """Remove and re-add a member that has lost its data, so that its new, empty data directory is accepted."""
         members, address = self._controller.core.membership, self.addresses().get(node)
         if not self._controller.core.leads:
             return NOT_LEADER

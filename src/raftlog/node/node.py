@@ -61,7 +61,7 @@ class Node:
         self.writer: LogWriter
         self.peers: Peers
         self.version: ClusterVersion
-        """Check this before proposing a command that older versions do not support."""
+        """The cluster's command version. Check it before proposing a command that older versions do not support."""
         self.catalog: Catalog
         self.members: Members
         self.recovery_s = 0.0
@@ -192,9 +192,9 @@ class Node:
             shard.snapshot_lost(int(inbound.hello["node"]))
 
     def _disowned(self, peer: int) -> None:
-        """Stop this node, because a peer has a different data directory on record for it.
+        """Handle a peer that has a different data directory on record for this node, normally by stopping the node.
 
-        This means that the disk was wiped, or that an old snapshot was restored.
+        The mismatch usually means that this node's disk was wiped, or that an old snapshot was restored.
         """
         own = dict(self.controller.core.membership.stores).get(self.config.node_id)
         if self.config.join or own == str(self._folder.store):

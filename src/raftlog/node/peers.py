@@ -1,8 +1,8 @@
-"""Connections to peers. A node sends on the connections that it opens, and receives on those that it accepts.
+"""Connections to peers. Raft messages are sent on outgoing connections and received on incoming connections.
 
-The frames of all shards for one peer are buffered, and written once per iteration of the event loop. The node
-never waits for a peer that is not reading. Once the send buffer exceeds a limit, frames are dropped and the
-core is notified, so that it goes back to probing.
+With several shards, their frames for one peer are buffered and written together, before a WAL write or in the
+next iteration of the event loop. The node never waits for a peer that is not reading. Once the send buffer
+exceeds a limit, frames are dropped and the core is notified, so that it goes back to probing.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _UNACKNOWLEDGED_MS: Final = 2_000
 """A connection is closed if the peer's kernel has not acknowledged its data for this long (TCP_USER_TIMEOUT).
 
 Otherwise, after a partition heals, TCP would wait for its next retransmission. With exponential backoff, that
-can take as long again as the partition lasted.
+wait can be as long as the partition itself.
 """
 
 _LOST_ON_DROP: Final = frozenset((Kind.APPEND, Kind.HEARTBEAT))
@@ -393,7 +393,7 @@ class Peers:
         return ""
 
     def hellos(self) -> dict[int, dict[str, Any]]:
-        """Return the HELLO of each peer that is connected to this node, by node id."""
+        """Return the HELLO of each peer that has an incoming connection to this node, by node id."""
         return {peer.hello["node"]: peer.hello for peer in self.inbound if peer.hello}
 
     def hear_version(self, node: int, version: int) -> str:

@@ -7,8 +7,8 @@
 
 Everything that arrives while a batch is being written goes into the next batch (group commit). With that
 alone, producers that each wait for their acknowledgement would drift apart into many small batches. Proposals
-are therefore delayed briefly until as many have gathered as were in flight the last time, much as with
-PostgreSQL's commit_delay.
+are therefore delayed briefly, much as with PostgreSQL's commit_delay. The delay ends early once the number of
+queued proposals reaches the number that was in flight with the previous batch.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
 It is also the maximum size of one command, which must fit in a frame together with its message header.
 """
 COMMIT_DELAY_S: Final = 0.002
-"""The longest time for which a proposal waits for others. A single producer never waits.
+"""The longest time for which a proposal waits to be batched with other proposals. A single producer never waits.
 
 The value is above 1 ms because a timer of 1 ms can fire immediately.
 """
 _GATHERED_BYTES: Final = 64 << 10
-"""Proposals of this total size are worth a sync, however few they are."""
+"""The total size at which queued proposals stop waiting for more, because they are already worth a sync."""
 _ENTRIES_A_LOOK: Final = 32
 """The number of entries that are applied between two checks of the clock."""
 _READ_PATIENCE_TICKS: Final = 10
@@ -98,7 +98,7 @@ class ReadyLoop:
         send: Sends messages to peers. It may lose some.
         install: Replaces the state machine's state with a received snapshot, without changing the log.
         fail: Called once with the error that stops the node.
-        version: Is shown every entry before the entry is stored or sent.
+        version: Records the command version that each entry requires, before the entry is stored or sent.
     """
 
     def __init__(
@@ -122,7 +122,7 @@ class ReadyLoop:
         """Called after entries are applied and when a snapshot install begins, to wake up waiting fetches."""
         self.on_elected: list[Callable[[], None]] = []
         self.is_installing = False
-        """Whether a thread is replacing the partitions' files. They must not be read while it is."""
+        """Whether a thread is replacing the partitions' files, which must not be read in the meantime."""
         self._writer, self._send, self._install, self._fail = writer, send, install, fail
         self._loop = asyncio.get_running_loop()
         self._proposals: list[tuple[Entry, Answer]] = []
@@ -174,7 +174,10 @@ class ReadyLoop:
         self.drive()
 
     def read(self, answer: Answer) -> None:
-        """Call ``answer`` once this node has applied everything that was committed before this call (thesis §6.4)."""
+        """Call ``answer`` once this node has applied everything that was committed before this call (thesis §6.4).
+
+        The outcome is an error instead if the node is overloaded or stopped, or if the leader changes.
+        """
         if self.stopped or len(self._reads) >= WAITING_MAX:
             answer(OVERLOADED)
             return
@@ -246,7 +249,7 @@ class ReadyLoop:
     def between_writes(self, action: Callable[[], None]) -> None:
         """Call ``action`` as soon as no write is in progress, which may be immediately.
 
-        If it raises an exception, the node stops.
+        If ``action`` raises an exception, the node stops.
         """
         if self._busy:
             self._held.append(action)
@@ -405,7 +408,7 @@ class ReadyLoop:
                 answer(Outcome())
 
     def _apply(self, entries: list[Entry]) -> None:
-        """Apply entries for at most about one time slice, and remove those that were not applied from ``entries``.
+        """Apply entries for at most about one time slice, and truncate ``entries`` to the applied entries.
 
         The time is limited because any entry may have to create a partition's file.
         """
@@ -433,7 +436,7 @@ class ReadyLoop:
         try:
             change = ConfigChange.decode(entry.data)
         except ValueError as error:
-            # The leader that proposed it could decode it, so this node must be too old.
+            # The leader that proposed the entry could decode it, so this node must be too old.
             raise too_old(f"entry {entry.index} ({error})", NEWEST + 1) from error
         try:
             self.core.apply_change(change)
@@ -443,7 +446,7 @@ class ReadyLoop:
         return Outcome("", 1)
 
     def _leadership_changed(self) -> None:
-        """Notify the listeners if this node is the leader. Otherwise, answer all pending requests with UNKNOWN.
+        """Call ``on_elected`` if this node is the leader. Otherwise, answer in-flight proposals and reads with UNKNOWN.
 
         The pending proposals may still be committed by the next leader.
         """

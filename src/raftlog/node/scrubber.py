@@ -16,7 +16,7 @@ log = logging.getLogger("raftlog")
 
 
 async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]) -> None:
-    """Verify one file at a time in a thread, and after each one leave the disk idle for as long as it took.
+    """Verify the files one at a time in a thread. After each file, pause for as long as its verification took.
 
     Args:
         fail: Stops the node with an error.
@@ -28,7 +28,7 @@ async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]
             await asyncio.sleep(time.monotonic() - began)
     except OSError as error:
         fail(storage_error("cannot verify a partition", error))
-    except Exception as error:  # noqa: BLE001 - the node stops with it
+    except Exception as error:  # noqa: BLE001 - any error must stop the node
         fail(failure_of(error))
     else:
         log.info("finished verifying all stored messages")

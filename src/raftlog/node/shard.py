@@ -36,7 +36,7 @@ log = logging.getLogger("raftlog")
 _SNAPSHOT_PATIENCE_S: Final = 60.0
 _APPEND_BYTES_MAX: Final = 512 << 10
 _APPLYING_BYTES_MAX: Final = 512 << 10
-"""The limit on the bytes applied at a time. They can amount to 7,000 record batches, which delay heartbeats."""
+"""The limit on the bytes applied at a time. Even this much can be 7,000 record batches, which delay heartbeats."""
 _FIRST: Final = 1
 """The index of the snapshot with which every founding node starts. It holds the initial membership."""
 
@@ -141,8 +141,8 @@ class Shard:
 
     def _core(self, writer: LogWriter) -> RawNode:
         config, storage = self._config, writer.wal.logs[self.number]
-        # A follower must process everything in flight before it sees any later message, so the shards divide
-        # one budget.
+        # The shards divide one budget of in-flight bytes, because a follower must process everything in
+        # flight before it sees any later message.
         window = max(_APPEND_BYTES_MAX, (4 << 20) // config.shards)
         return RawNode(
             Settings(

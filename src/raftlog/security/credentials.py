@@ -46,8 +46,8 @@ class Credentials:
     def is_peer(self, transport: asyncio.BaseTransport) -> bool:
         """Return whether the remote end's verified certificate contains exactly the DNS name ``peer_name``.
 
-        The CA may also issue certificates to others, so neither its signature alone nor a wildcard name is
-        enough.
+        The CA may also issue certificates to non-members, so its signature alone is not enough, and neither
+        is a wildcard name.
         """
         names = (transport.get_extra_info("peercert") or {}).get("subjectAltName", ())
         return any(kind == "DNS" and name.lower() == self.settings.peer_name for kind, name in names)
@@ -59,7 +59,7 @@ class Credentials:
         context.options |= ssl.OP_NO_RENEGOTIATION
         require_private(settings.key_file)
         try:
-            # With an empty password, OpenSSL never prompts for one.
+            # Pass an empty password, so that OpenSSL never prompts on the terminal.
             context.load_cert_chain(settings.cert_file, settings.key_file, password="")
         except OSError as error:
             raise ConfigError(

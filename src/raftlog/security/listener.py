@@ -1,8 +1,8 @@
 """Listens for connections, with or without TLS.
 
 asyncio's own TLS server does not expose a connection until its handshake is complete. Unauthenticated clients
-that never finish one could therefore use up the file descriptors that the log needs. This listener limits the
-number of handshakes in progress.
+that never finish a handshake could therefore use up the file descriptors that the log needs. This listener
+limits the number of handshakes in progress.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ CurrentContext = Callable[[], ssl.SSLContext]
 
 
 class TlsListener:
-    """Accepts TLS connections. ``context`` is called for each one, because certificates can be reloaded."""
+    """Accepts TLS connections. ``context`` is called for each connection, because certificates can be reloaded."""
 
     def __init__(
         self, sockets: list[socket.socket], factory: ProtocolFactory, context: CurrentContext

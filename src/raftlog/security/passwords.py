@@ -32,8 +32,8 @@ class PasswordHash:
     @classmethod
     def of(cls, password: str) -> PasswordHash:
         """Hash a password with a new salt. Raises ValueError."""
-        # Kafka clients do not normalise other characters as SCRAM requires, so such a password might not
-        # match.
+        # Allow only printable ASCII. Kafka clients do not normalise other characters as SCRAM requires, so a
+        # password with such characters might not match.
         if not (password and password.isascii() and password.isprintable()):
             raise ValueError("a password must be one line of printable ASCII characters")
         salt = secrets.token_bytes(_SALT_BYTES)
@@ -41,7 +41,10 @@ class PasswordHash:
 
     @classmethod
     def decoy(cls, name: str, secret: bytes) -> PasswordHash:
-        """Return a hash that no password matches. Like a real user's, its salt is always the same for a given name."""
+        """Return a hash for an unknown user, which no password matches. A given name always gets the same salt.
+
+        A salt that changed between attempts would reveal that the user does not exist.
+        """
         salt = hmac.digest(secret, name.encode(), "sha256")[:_SALT_BYTES]
         return cls(salt + secrets.token_bytes(_LAYOUT.size - _SALT_BYTES))
 

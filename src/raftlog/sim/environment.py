@@ -44,13 +44,13 @@ class FaultProfile:
     compact_after: int = 60
     append_bytes_max: int = 64
     eager_commit: bool = False
-    """False matches the real node. HARSH sets it, so that both code paths are exercised."""
+    """The core's ``eager_commit`` setting. The real node uses False, and HARSH uses True to test both code paths."""
     membership: float = 0.12
     """The fraction of faults that are membership changes."""
     founded: bool = False
-    """Whether the cluster starts with its first election behind it.
+    """Whether the cluster starts with its members' store ids recorded, as if it had already had its first election.
 
-    That election needs every vote, which takes a long time when faults are frequent.
+    The first election needs every vote, which takes a long time when faults are frequent.
     """
     wipe: float = 0.0
     """The fraction of faults that wipe a disk. Use it only without membership changes, so that a majority remains."""
@@ -72,10 +72,10 @@ HARSH = FaultProfile(
     membership=0.3,
     founded=True,
 )
-"""Leaders are short-lived and each entry is sent separately, which the scenario in Raft figure 8 requires."""
+"""A profile with short-lived leaders and one entry per append, which the scenario in Raft figure 8 requires."""
 
 UPGRADES = FaultProfile(upgrades=0.7, membership=0.5, fault_every_s=0.12)
-"""Nodes are upgraded, rolled back and added in any order."""
+"""A profile in which nodes are upgraded, rolled back and added in any order."""
 
 
 class Environment:
@@ -135,8 +135,8 @@ class Environment:
     def send(self, message: Message, state: State) -> None:
         """Send a message, which may be lost, delayed, duplicated or reordered.
 
-        As on a real connection, it is tied to the store and version that each end has now. It is dropped if
-        the receiver's have changed when it arrives.
+        As on a real connection, the message is tied to the store id and version that each end has now. It is
+        dropped if the receiver's store id or version has changed by the time it arrives.
 
         Args:
             state: The content of the sender's snapshot.
@@ -169,11 +169,11 @@ class Environment:
     # --- disks --------------------------------------------------------------------------------------------
 
     def store(self, number: int) -> str:
-        """Return the store id of a node's disk."""
+        """Return the id of a node's disk, which stands for the id of a real node's data directory."""
         return str(self.disks[number].store)
 
     def wipe(self, number: int, *, joins: bool = False) -> None:
-        """Replace the disk of a stopped node with an empty one. With ``joins``, the node waits to be added."""
+        """Give a stopped node a new, empty disk. With ``joins``, the node waits to be added."""
         store = UUID(int=self.disks[number].store.int + 1)
         self.disks[number] = SimDisk(number, Membership() if joins else self._founding, store)
         self.invariants.forget(number)

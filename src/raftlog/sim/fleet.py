@@ -33,7 +33,7 @@ TICK_S: Final = PROFILES["default"]["tick_ms"] / 1000
 MESSAGE_S: Final = 15e-6
 """The CPU time to create a message, and also the time to process it."""
 PACKET_S: Final = 30e-6
-"""The CPU time of a write to a socket, and also of a read from one."""
+"""The CPU time of one socket write, and also of one socket read."""
 SYNC_S: Final = 0.5e-3
 LATENCY_S: Final = (0.5e-3, 1.5e-3)
 REST_S: Final = 10 * TICK_S
@@ -48,7 +48,7 @@ class FleetPlan:
     """The fleet to simulate. Node n is in zone n % zones, and ``nodes`` must be a multiple of ``zones``.
 
     Attributes:
-        placement: "cells" keeps a shard within a fixed set of nodes that has one node in each zone.
+        placement: "cells" keeps a shard within one cell, which is a fixed set with one node in each zone.
             "scattered" picks random nodes in three different zones. "blind" picks any three nodes.
         batched: Whether the shards of a node share packets and syncs.
     """
@@ -251,7 +251,10 @@ class Fleet:
 
 
 _GROUP_A_PARTITION: Final = FleetPlan(nodes=10, partitions=1_000, shards=1_000)
-"""A fleet with one shard per partition. Only 2 of its 200 cells are simulated, because cells are independent."""
+"""A fleet with as many shards as partitions.
+
+Only 10 of the 1,000 nodes (2 of the 200 cells) are simulated, because cells are independent.
+"""
 PLANS: Final = {
     "cells": FleetPlan(),
     "cells-unbatched": FleetPlan(batched=False),

@@ -96,7 +96,7 @@ class Invariants:
         """Check that a leader may propose a command of this version.
 
         Args:
-            newest: The highest version that each of its members has ever run.
+            newest: The highest version that each member of the leader's configuration has ever run.
         """
         if version > max(self.version, min(newest.values(), default=version)):
             raise Violation(

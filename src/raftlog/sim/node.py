@@ -195,7 +195,8 @@ class SimNode:
             self._finish(ready, late)
             return
         if ready.snapshot is not None:
-            # This replaces the log, so it must come before the entries that follow the snapshot.
+            # Installing replaces the log, so it must come before staging the entries that follow the
+            # snapshot.
             self._install(ready.snapshot)
         self.disk.stage(ready.entries, self.storage.hard)
         life = self._lives
@@ -321,7 +322,7 @@ class SimNode:
 
     def _check_roles(self) -> None:
         core, invariants = self.core, self.environment.invariants
-        # Check only the synced term, because a crash may still lose a later one.
+        # Check only the synced term, because a crash may still lose an unsynced term.
         invariants.term(self.number, self.storage.hard.term)
         if not core.leads or invariants.leaders.get(core.term) == self.number:
             return

@@ -58,8 +58,8 @@ class Simulation:
     def settle(self, seconds: float = 20.0) -> None:
         """Stop all faults, wait for the cluster to converge, and check that no acknowledged write was lost.
 
-        Raises Violation if one was lost, or if the cluster does not converge within ``seconds`` of simulated
-        time.
+        Raises Violation if a write was lost, or if the cluster does not converge within ``seconds`` of
+        simulated time.
         """
         self.environment.calm = True
         self.environment.cut.clear()
@@ -198,7 +198,7 @@ class Simulation:
         environment.newest_run[node.number] = max(version, environment.newest_run[node.number])
 
     def _wipe(self) -> None:
-        """Wipe a voter's disk, but only one at a time, because data that a majority has lost cannot be recovered."""
+        """Wipe a voter's disk, unless a wiped node awaits replacement. Data that a majority loses is unrecoverable."""
         membership = max(self.nodes.values(), key=lambda node: node.applied).core.membership
         if self._wiped or len(membership.voters) < 3 or not membership.stores:
             return

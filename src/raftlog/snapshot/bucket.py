@@ -1,10 +1,12 @@
-"""Stores snapshots in an S3 bucket, as one small object per snapshot and one object per piece of a partition.
+"""Stores snapshots in an S3 bucket, as one small object per snapshot and one object per piece.
+
+A piece is the part of a partition's file that a snapshot covers.
 
     PREFIX/pieces/TOPIC/PARTITION/BASE-LENGTH-CRC   compressed messages; immutable, so uploaded only once
     PREFIX/snapshots/INDEX-TERM.snap                written last, so a snapshot that exists is complete
 
-A bucket that is down, is slow or returns invalid data never stops the node. The failure is logged and counted
-in a metric, and the next snapshot is uploaded as usual. Uploads run in a thread, one at a time.
+A bucket that is down, is slow or returns invalid data never stops a running node. The failure is logged and
+counted in a metric, and the next snapshot is uploaded as usual. Uploads run in a thread, one at a time.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
     magic │ codec │ crc32 of the rest │ compressed JSON: point, version, and StateMachine.state()
 
 Messages stay in their partitions' append-only files (store/partition.py), and a snapshot identifies each file
-by its length and checksum. Taking a snapshot therefore costs a sync and a few kilobytes, however many
-messages there are.
+by its length and checksum. Taking a snapshot therefore copies no messages. It costs a sync of each changed
+file, and a document that grows with the number of files, groups, producers and registers.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Snapshot:
 
 
 def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
-    """Return the topic directory, partition number and piece of every file that a snapshot refers to."""
+    """Return every partition file that a snapshot refers to, as its topic directory, partition number and Piece."""
     return [
         (topic, number, Piece(*raw))
         for topic, partitions in snapshot.state["topics"].items()

@@ -1,6 +1,6 @@
 """Takes and installs snapshots, one at a time and in a thread, while the node keeps running.
 
-Applying entries is paused while the thread reads the state. It resumes before the files are synced and the
+Applying entries is paused while the thread reads the state, and resumes before the files are synced and the
 snapshot is saved.
 """
 
@@ -48,7 +48,7 @@ class Snapshotter:
         self.newest = ready_loop.log.point
         self.seconds = Histogram()
         self.is_read: Callable[[int], bool] = lambda index: False
-        """Returns whether a transfer or an upload may be reading the files of a snapshot older than an index."""
+        """A callback: whether a transfer or an upload may be reading a snapshot older than the given log index."""
         self.taken = self.freed_bytes = 0
         self._ready_loop, self._folder, self._settings = ready_loop, folder, settings
         self._fail, self._saved = fail, saved
@@ -87,7 +87,7 @@ class Snapshotter:
     async def cover_applied(self) -> None:
         """Wait until a snapshot covers everything that is applied now.
 
-        One that is already in progress may cover less.
+        A snapshot that is already in progress may cover less, in which case a second snapshot is taken.
         """
         applied = self._ready_loop.applied
         await asyncio.shield(self.take())  # Cancelling the task would leave applying paused.
@@ -113,7 +113,7 @@ class Snapshotter:
         except OSError as error:
             self._fail(storage_error("cannot take a snapshot", error))
             return
-        except Exception as error:  # noqa: BLE001 - the node stops with it
+        except Exception as error:  # noqa: BLE001 - any error must stop the node
             self._fail(failure_of(error))
             return
         if snapshot.point.index > self.newest.index:
@@ -162,7 +162,10 @@ class Snapshotter:
             asyncio.get_running_loop().run_in_executor(None, _remove, self._unnamed.pop(0)[1])
 
     def _compact(self) -> None:
-        """Drop the log entries that the newest snapshot covers, except those that active followers still need."""
+        """Drop the log entries that the newest snapshot covers.
+
+        A leader keeps up to ``keep_entries_max`` of those entries if active followers still need them.
+        """
         first = self._ready_loop.log.first_index
         upto = self.newest.index
         if upto < first:
@@ -188,7 +191,7 @@ class Snapshotter:
     async def close(self) -> None:
         """Wait for the snapshot that is being taken or installed.
 
-        No other process may open the directory until then.
+        The data directory must stay locked against other processes until this returns.
         """
         if self._task is not None:
             await asyncio.wait([self._task])

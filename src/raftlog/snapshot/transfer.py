@@ -267,7 +267,7 @@ def place_tails(snapshot: Snapshot, tails: list[FileTail], topics: Path) -> None
         folder = topics / tail.topic / str(tail.partition)
         folder.mkdir(parents=True, exist_ok=True)
         with (folder / tail.piece.name).open("ab") as file, tail.path.open("rb") as pulled:
-            # The tail also contains anything that was applied since the pull began.
+            # Cut off anything that was applied since the pull began, because the tail contains it too.
             file.truncate(tail.start)
             shutil.copyfileobj(pulled, file, PIECE_BYTES)
         tail.path.unlink()

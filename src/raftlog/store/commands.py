@@ -17,7 +17,7 @@ NAME_MAX: Final = 249
 
 
 class CommandCode(IntEnum):
-    """The command codes. NOTHING and an empty entry are no-ops. Read versions.py before you add or change one."""
+    """The command codes. NOTHING and an empty entry are no-ops. Read versions.py before changing the codes."""
 
     NOTHING = 0
     APPEND = 1
@@ -86,7 +86,7 @@ def append_many(topic: bytes, partition: int, batches: Iterable[bytes | bytearra
 
 
 def unless_first(topic: bytes, partition: int, command: bytes) -> bytes:
-    """Wrap an append command, so that it fails with OUT_OF_ORDER_SEQUENCE_NUMBER if it would be the partition's first.
+    """Wrap an append command, so that it fails with OUT_OF_ORDER_SEQUENCE_NUMBER on a never-written partition.
 
     ``read_append()`` decodes the wrapper.
     """
@@ -157,7 +157,7 @@ def expire_records(now_ms: int) -> bytes:
 def made_unique(command: bytes, number: int) -> bytes:
     """Return a topic command with the same effect, whose bytes are unique to ``number``.
 
-    The number is appended to the JSON argument in binary, as spaces and tabs, which every version ignores.
+    The number's bits are appended to the JSON argument as spaces and tabs, which every version ignores.
     """
     _, length, _ = _TOPIC.unpack_from(command)
     argument = b"" if len(command) > _TOPIC.size + length else b"null"

@@ -1,8 +1,8 @@
 """The replicated state of consumer groups: generations, members, partition assignments and committed offsets.
 
 Every generation and every assignment is a log entry. Two Raft leaders can therefore never start the same
-generation, and offsets are accepted only from members of the current generation. The order of the log
-decides, and not the state in a leader's memory.
+generation, and a group with members accepts offset commits only from its current generation. These checks
+depend on the order of the log, not on the state in a leader's memory.
 
 Commands carry their own timestamps, because the state machine must not read a clock. They are infrequent, so
 they are encoded as JSON after the command code.
@@ -88,7 +88,7 @@ def assign(name: str, generation: int, assignments: dict[str, bytes]) -> bytes:
 
 
 def replace_member(name: str, generation: int, old: str, member: Member) -> bytes:
-    """Replace the old member id of a restarted static member with its new one, keeping its assignment."""
+    """Replace the ``old`` member id of a restarted static member with the new id, keeping the assignment."""
     return _command("replace", name, generation, old, _member_state(member))
 
 
@@ -108,7 +108,10 @@ def forget(name: str, partitions: Iterable[tuple[str, int]]) -> bytes:
 
 
 def expire(at_ms: int, retention_ms: int) -> bytes:
-    """Delete the offsets of groups without members that have been unused for ``retention_ms``."""
+    """Delete the expired offsets of groups without members, and those groups if no offsets remain.
+
+    ``ConsumerGroups.expired()`` defines when an offset expires.
+    """
     return _command("expire", at_ms, retention_ms)
 
 
@@ -126,7 +129,7 @@ class ConsumerGroups:
         return {name: _group_state(group) for name, group in self.groups.items()}
 
     def apply(self, data: bytes) -> Outcome:
-        """Apply a group command. A malformed one changes nothing and raises ValueError, KeyError or TypeError."""
+        """Apply a group command. A malformed command changes nothing and raises ValueError, KeyError or TypeError."""
         kind, *parts = json.loads(data[1:])
         if kind == "expire":
             at_ms, retention_ms = map(int, parts)
@@ -195,7 +198,9 @@ class ConsumerGroups:
         return Outcome("", 1)
 
     def expired(self, at_ms: int, retention_ms: int) -> dict[str, list[tuple[str, int]]]:
-        """Return the partitions whose offsets have expired, by group. Groups without members or offsets are listed too.
+        """Return the partitions whose offsets have expired, by group.
+
+        A group that has neither members nor offsets is included with an empty list.
 
         An offset is kept while its group has members. It expires ``retention_ms`` after the group became
         empty or after it was committed, whichever is later (KIP-211). O(groups + offsets of groups without

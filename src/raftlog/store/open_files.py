@@ -33,7 +33,10 @@ def file_budget(connections: int) -> int:
 
 
 class OpenFiles:
-    """Open descriptors by path, at most ``most_open`` at a time. Not thread-safe: other threads open their own."""
+    """A cache of at most ``most_open`` open file descriptors, by path.
+
+    It is not thread-safe, so other threads open the files directly.
+    """
 
     def __init__(self, most_open: int = 256) -> None:
         self.most_open = most_open
@@ -53,7 +56,8 @@ class OpenFiles:
             except OSError as error:
                 if error.errno not in (errno.EMFILE, errno.ENFILE) or not self._descriptors:
                     raise
-                # Other parts of the process have used more descriptors than planned, and may need still more.
+                # Halve the cache, because other parts of the process have used more descriptors than planned
+                # and may need still more.
                 self.most_open = len(self._descriptors) // 2 + 1
                 self.close_down_to(self.most_open - 1)
             else:

@@ -30,7 +30,7 @@ FILE_BYTES: Final = 32 << 20
 """The size at which a file is closed to new batches. It is the same on every node, so that the files match."""
 _READ_BYTES: Final = 64 << 10
 _WRITEBACK_BYTES: Final = 1 << 20
-"""Writeback is started each time a file grows by this much. Larger steps delay the WAL's syncs for longer."""
+"""The growth of a file after which its writeback to disk is started. Larger steps delay the WAL's syncs more."""
 _UNSAVED_BYTES: Final = 1 << 20
 """The last file's index is saved again once it is this many bytes behind, which bounds what startup reads."""
 _BUFFER_BYTES: Final = 256 << 10
@@ -41,10 +41,12 @@ class Compacted(NamedTuple):
     """The progress of compaction in a partition.
 
     Attributes:
-        end: No key occurs twice before this offset.
+        end: The offset up to which the partition is compacted. No key occurs twice before it, except in
+            batches that compaction could not read or rewrite.
         at_ms: When compaction last caught up with the partition.
-        tombstones_end: Since ``tombstones_at_ms``, each tombstone before this offset has been the only record
-            with its key in that range.
+        tombstones_end: The offset before which tombstones are waiting to expire, or 0 if none are. The older
+            records with their keys have already been removed.
+        tombstones_at_ms: When that wait began. The tombstones expire ``delete.retention.ms`` later.
     """
 
     end: int = 0
@@ -143,7 +145,7 @@ class Partition:
     def take_indexes(self) -> Iterator[tuple[Path, bytes]]:
         """Yield the path and content of each index that needs saving.
 
-        They must not be saved until a snapshot of the current state has been saved.
+        The indexes must not be saved until a snapshot of the current state has been saved.
         """
         self.flush()
         for file in self._files:
@@ -162,7 +164,7 @@ class Partition:
     def state(self) -> dict[str, Any]:
         """Return the input for ``restore()``, as JSON values.
 
-        Versions that predate compaction can read it as long as the partition has never been compacted.
+        Versions that predate compaction can read the result as long as the partition has never been compacted.
         """
         state: dict[str, Any] = {
             "start": self.start,
@@ -382,7 +384,8 @@ class Partition:
             self._staged = [self._restore_file(piece, None) for piece in staged]
         except OSError as error:
             raise storage_error("cannot restore a partition", error) from error
-        # The first records of these transactions may have been deleted.
+        # Take the open transactions from the snapshot instead of the files, because their first records may
+        # have been deleted.
         self.transactions.open = dict(state.get("open", ()))
         save_indexes(self.take_indexes())
         self.start, self._sealed = state.get("start", 0), state.get("sealed", 0)

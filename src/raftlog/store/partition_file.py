@@ -145,7 +145,7 @@ class PartitionFile:
     def grow(self, data: bytes | bytearray | memoryview) -> None:
         """Update the length and checksums for bytes that were appended to the file.
 
-        The update is all-or-nothing, because a flush that fails during a client's fetch is retried.
+        The update is atomic, because a flush that fails during a client's fetch is retried.
         """
         length, crc = self.length + len(data), crc32(data, self.crc)
         if length - (self.chunks[-1] >> 32) >= _CHUNK_BYTES:
@@ -248,7 +248,7 @@ class PartitionFile:
 
     def _damage(self, what: str = "does not match the snapshot") -> CorruptError:
         with contextlib.suppress(OSError):
-            # Without the index, the next startup reads the entire file and detects the corruption.
+            # Delete the index, so that the next startup reads the entire file and detects the corruption.
             self.index_path.unlink()
         return CorruptError(
             f"{self.path} {what}",

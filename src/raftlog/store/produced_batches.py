@@ -47,7 +47,7 @@ class BatchRefusal(NamedTuple):
 def ordinary(data: bytes | bytearray, version: int) -> tuple[int, int] | None:
     """Return the record count and producer ID of a valid, non-transactional batch that can be stored unchanged.
 
-    This is the fast path. A result of None means that the functions below must decide.
+    This is the fast path. Return None for any other batch, which the functions below must then check in full.
 
     Args:
         version: The version of the Produce request.

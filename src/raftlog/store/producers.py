@@ -17,7 +17,7 @@ _REMEMBERED: Final = 5
 PRODUCERS_MAX: Final = 10_000
 """The number of producers that a partition remembers.
 
-The one that has been idle longest is evicted first, which is the same producer on every node.
+The producer with the oldest last append is evicted first, so every node evicts the same producer.
 """
 
 Batches = tuple[tuple[int, ...], ...]

@@ -74,12 +74,12 @@ class StateMachine:
         self.deleted = deque[bytes](maxlen=TOPICS_MAX)
         """The topics whose deletion this process applied most recently.
 
-        Nodes differ here, so no command may read it.
+        The list differs between nodes, so no command may read it.
         """
         self.awaited: dict[bytes, Outcome | None] = {}
         """The topic commands that this node has forwarded, and their outcomes. No command's effect may depend on it."""
         self._serial = 0
-        """0 until a topic is deleted. After that, it numbers the directories of new topics, so that none is reused."""
+        """A counter that keeps the directory names of new topics unique. It is 0 until a topic is deleted."""
 
     # --- applying -----------------------------------------------------------------------------------------
 
@@ -332,7 +332,8 @@ class StateMachine:
     def state(self) -> dict[str, Any]:
         """Return the entire state as JSON values.
 
-        It refers to message files without copying them. O(files + registers).
+        The result refers to message files without copying them, so the cost depends on the number of files,
+        producers, groups, transactional ids and registers, but not on the number of messages.
         """
         return {
             "topics": {
@@ -412,7 +413,7 @@ class StateMachine:
     def take_indexes(self) -> list[tuple[Path, bytes]]:
         """Return the path and content of each index that needs saving.
 
-        They must not be saved until a snapshot of the current state has been saved.
+        The indexes must not be saved until a snapshot of the current state has been saved.
         """
         return [index for _, _, partition in self.each() for index in partition.take_indexes()]
 

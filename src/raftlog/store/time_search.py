@@ -40,7 +40,7 @@ class Stretch(NamedTuple):
     def since(self, asked_ms: int, then: Stretch | None = None) -> Stretch:
         """Return the range in which the index expects the first record at or after ``asked_ms``.
 
-        The result is chained to the rest of this range, and that to ``then``.
+        If the result has no match, the search continues with the rest of this range, and then with ``then``.
         """
         places, block = self.file.places, self.file.block_of(asked_ms)
         start = max(self.start, places[block])

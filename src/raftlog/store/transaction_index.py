@@ -37,7 +37,7 @@ class TransactionIndex:
     """The open and aborted transactions of one partition.
 
     An aborted transaction takes 16 bytes for as long as its records are kept. Snapshots do not list aborted
-    transactions. They are loaded from the files' indexes, or found again by reading the files.
+    transactions. At startup, they are loaded from the files' indexes, or found again by reading the files.
 
     Attributes:
         open: The first offset of each open transaction, by producer id, oldest first.
@@ -113,7 +113,7 @@ class TransactionIndex:
         self.open = dict(zip(unended[::2], unended[1::2], strict=True))
 
     def forget_before(self, offset: int) -> None:
-        """Forget the transactions that were aborted before ``offset``, whose records are deleted. O(producers)."""
+        """Forget the transactions aborted before ``offset``, whose records must be gone. O(producers)."""
         for producer, bounds in list(self._aborted.items()):
             del bounds[: bisect_right(bounds, offset) // 2 * 2]
             if not bounds:

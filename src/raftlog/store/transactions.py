@@ -85,7 +85,7 @@ class OpenTransaction:
         return len(self.partitions) + sum(1 + len(offsets) for offsets in self.offsets.values())
 
     def may_be_ended_from(self, origin: Origin) -> bool:
-        """Return whether an EndTxn from this connection can only refer to this transaction.
+        """Return whether an EndTxn from the connection ``origin`` is certain to refer to this transaction.
 
         The request does not identify its transaction (KAFKA-17754). If an EndTxn is delayed and the client
         retries it, the delayed copy can arrive during the next transaction. It then comes from a connection
@@ -122,7 +122,10 @@ def _command(*parts: object) -> bytes:
 
 
 def init(name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int) -> bytes:
-    """Take over a transactional id, or bump the epoch of its ``known`` holder. ``holder_of()`` decodes the outcome."""
+    """Take over a transactional id, or bump the epoch of its ``known`` holder.
+
+    Any open transaction is aborted. ``holder_of()`` decodes the outcome.
+    """
     return _command("init", name, known, at_ms, timeout_ms, unused_id)
 
 
@@ -151,7 +154,10 @@ def end(name: str, who: ProducerEpoch, at_ms: int, origin: Origin, *, commit: bo
 
 
 def expire(at_ms: int, retention_ms: int) -> bytes:
-    """Abort the transactions that have timed out, and delete the ids that have been unused for ``retention_ms``."""
+    """Abort the transactions that have timed out, and delete the ids that have been unused for ``retention_ms``.
+
+    One command handles at most _EXPIRED_MAX ids.
+    """
     return _command("expire", at_ms, retention_ms)
 
 
@@ -297,8 +303,8 @@ class Transactions:
     ) -> Outcome:
         if held.open is None or group not in held.open.offsets:
             return Outcome("INVALID_TXN_STATE")
-        # Before KIP-447, producers send no member id or generation. No producer expects REBALANCE_IN_PROGRESS
-        # here, and a matching generation is sufficient.
+        # Before KIP-447, producers send no member id or generation. REBALANCE_IN_PROGRESS is ignored, because
+        # no producer expects it here and a matching generation is sufficient.
         refused = may_commit(self._consumers.groups.get(group), generation, member) if generation >= 0 else ""
         if refused not in ("", "REBALANCE_IN_PROGRESS"):
             return Outcome(refused)
@@ -331,7 +337,7 @@ class Transactions:
         return Outcome()
 
     def _end(self, held: TransactionalId, term: int, at_ms: int, *, commit: bool) -> None:
-        """End the open transaction, by writing a marker to each partition that it wrote to.
+        """End the open transaction, by appending a marker to each partition that has records from the transaction.
 
         On commit, its pending offsets are stored too.
         """

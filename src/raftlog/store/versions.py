@@ -26,7 +26,7 @@ from raftlog.store.commands import CommandCode
 
 
 class Version(IntEnum):
-    """The command versions. A program that supports one also supports all earlier ones."""
+    """The command versions. A program that supports a version also supports all earlier versions."""
 
     FIRST = 1
     DELETION = 2
@@ -135,8 +135,8 @@ class ClusterVersion:
         """
         if self.needed < self.own:
             versions = (needed_by(e.data) for e in entries if e.data and e.kind == EntryKind.NORMAL)
-            # A command that is too new for this program may never be committed. If it is, applying it stops
-            # the node.
+            # Cap the version at this program's, because a command that is too new might never be committed.
+            # If that command is committed, applying it stops the node.
             self.note(min(self.own, max(versions, default=0)), "the log")
 
     def note(self, version: int, what: str) -> None:

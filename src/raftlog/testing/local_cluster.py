@@ -151,6 +151,8 @@ class LocalCluster:
     Args:
         folder: The directory that holds all nodes' files.
         settings: TOML text that is appended to every config file.
+        top: TOML text with top-level keys, which is placed before the tables of every config file.
+        founders: The number of initial members, which defaults to all nodes. The others get ``join = true``.
     """
 
     def __init__(

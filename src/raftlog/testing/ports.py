@@ -21,8 +21,8 @@ def free_ports(count: int, until: contextlib.ExitStack = _UNTIL_EXIT) -> list[in
     for _ in range(count):
         reservation = until.enter_context(socket.socket())
         reservation.bind(("127.0.0.1", 0))
-        # Set this only after binding. Otherwise the kernel could choose a port that another such socket
-        # holds.
+        # Set SO_REUSEADDR only after binding. Otherwise the kernel could choose a port that another
+        # reservation holds.
         reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         ports.append(reservation.getsockname()[1])
     return ports

@@ -120,7 +120,7 @@ class Segment:
 
 
 def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
-    """Parse a segment, or return None if it is the newest one and its header was never synced. O(bytes).
+    """Parse a segment in O(bytes). Return None if it is the newest segment and is empty or holds only zeros.
 
     Args:
         name: The segment's name, for error messages.
@@ -128,6 +128,7 @@ def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
 
     Raises:
         CorruptError: The segment is corrupt. The message gives the location.
+        VersionError: The segment has a newer format.
     """
     first = read(data, 0)
     if first is None or first[0] != RecordKind.HEADER:
@@ -169,7 +170,7 @@ _HINT = (
 
 
 def _later_batch(data: bytes, at: int, after: int) -> int | None:
-    """Return the number of the first intact BATCH record from offset ``at`` on that exceeds ``after``, or None."""
+    """Search from offset ``at`` for an intact BATCH record numbered above ``after``. Return its number, or None."""
     magic_at = data.find(_BATCH_MAGIC, at)
     while magic_at >= 0:
         start = magic_at - HEAD.size

@@ -70,8 +70,8 @@ class SegmentFiles:
         """Preallocate more space for the open segment.
 
         The first write to a preallocated block changes file metadata, which the sync must then write too.
-        Filling the space with zeros pays that cost once for all of its blocks. For large batches, it would
-        only double the bytes written.
+        Filling the space with zeros (``with_zeros``) pays that cost once for all of its blocks. For large
+        batches, the zeros would only double the bytes written.
         """
         os.posix_fallocate(self._file, self._allocated, GROW_BYTES)
         if with_zeros:
@@ -79,7 +79,7 @@ class SegmentFiles:
         self._allocated += GROW_BYTES
 
     def seal(self, path: Path, end: int) -> None:
-        """Truncate a segment that an earlier process wrote to ``end`` bytes, and sync it. Raises OSError."""
+        """Truncate a segment from an earlier process at byte ``end``, and sync it. Raises OSError."""
         with path.open("r+b") as file:
             file.truncate(end)
             if self._sync:

@@ -72,7 +72,10 @@ class ShardLog:
         return self._term_starts[bisect_right(self._term_starts, index, key=lambda run: run[0]) - 1][1]
 
     def entries(self, low: int, high: int, bytes_max: int) -> Sequence[Entry]:
-        """Return entries in [low, high) that fit in ``bytes_max``, from the cache or else from a single segment."""
+        """Return the first entries in [low, high) that fit in ``bytes_max``, and at least one entry.
+
+        The entries come from the cache or from one read of a segment, so fewer may be returned than would fit.
+        """
         if low < self.first_index:
             raise LogCompacted(low)
         cached_from = self.last_index - len(self._cache) + 1
@@ -208,5 +211,6 @@ class ShardLog:
         keep = bisect_right(self._term_starts, index + 1, key=lambda run: run[0]) - 1
         self._term_starts = self._term_starts[max(0, keep) :]
         self._start, self._start_term = index, term
-        # Once the entries are deleted from disk, only the commit index shows that a snapshot must cover them.
+        # Raise the commit index, because once the entries are deleted from disk, it is the only evidence that
+        # a snapshot must cover them.
         self.hard = replace(self.hard, commit=max(self.hard.commit, index))

@@ -76,7 +76,7 @@ class Wal:
         self._to_create: deque[tuple[int, bytes]] = deque()
         """The sequence numbers and headers of segments that have no file yet."""
         self._to_remove: deque[tuple[int, int]] = deque()
-        """Pairs of a dropped segment and the segment whose header must be durable before it is deleted."""
+        """Pairs of sequence numbers: a segment to delete, and the segment whose header must be durable first."""
         self._created = 0
         """The last segment whose header is durable."""
         folder.mkdir(parents=True, exist_ok=True)
@@ -220,8 +220,8 @@ class Wal:
         log = self.logs[shard]
         index = min(index, log.point.index)
         if index < log.first_index:
-            # The request may have been repeated on every tick while the writer was busy. One new segment is
-            # enough.
+            # The entries are already dropped. The request may have been repeated on every tick while the
+            # writer was busy, and a repeat must not start another segment.
             return 0
         log.drop_through(index)
         is_empty = all(other.oldest_segment is None for other in self.logs)
