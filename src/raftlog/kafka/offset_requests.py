@@ -140,8 +140,13 @@ async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: Modu
         epoch, end = NO_EPOCH, -1
         if not error and partition is not None and NO_EPOCH != asked.leader_epoch <= term:
             epochs = _epochs(partition, term)
-            epoch = max((one for one, _ in epochs if one <= asked.leader_epoch), default=asked.leader_epoch)
-            end = next((first for one, first in epochs if one > asked.leader_epoch), partition.end)
+            epoch = max(
+                (known_epoch for known_epoch, _ in epochs if known_epoch <= asked.leader_epoch),
+                default=asked.leader_epoch,
+            )
+            end = next(
+                (first for known_epoch, first in epochs if known_epoch > asked.leader_epoch), partition.end
+            )
         return make(
             types.EpochEndOffset,
             error_code=code(error),

@@ -247,7 +247,7 @@ def write_fetch(version: int, fetched: list[Fetched], request_error: int = 0) ->
     parts = [_I32.pack(0)]
     if version >= 7:
         parts.append(struct.pack(">hi", request_error, 0))  # no session
-    topics = [(topic, list(group)) for topic, group in groupby(fetched, lambda one: one.asked.topic)]
+    topics = [(topic, list(group)) for topic, group in groupby(fetched, lambda part: part.asked.topic)]
     parts.append(_I32.pack(len(topics)))
     for topic, of_topic in topics:
         parts += (_text(topic), _I32.pack(len(of_topic)))

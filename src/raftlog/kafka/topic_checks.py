@@ -104,7 +104,9 @@ def layout_error(topic: Any, nodes: Collection[int], offline: Collection[int]) -
                 "with a replica assignment, the number of partitions and the replication factor must be -1"
             )
             return AdminError("INVALID_REQUEST", message)
-        if sorted(one.partition_index for one in topic.assignments) != list(range(len(topic.assignments))):
+        if sorted(assignment.partition_index for assignment in topic.assignments) != list(
+            range(len(topic.assignments))
+        ):
             return _bad_assignment("must list each partition once, numbered from 0 without gaps")
         return assignment_error(topic.assignments, nodes, offline)
     if replicas < 1 and replicas != DEFAULT:

@@ -174,7 +174,9 @@ def _consumer_refusal(group: Group | None, generation: int, member: str, instanc
     if group is None:
         return "ILLEGAL_GENERATION"
     if member not in group.members or instance not in (None, group.members[member].instance):
-        is_taken = instance is not None and any(one.instance == instance for one in group.members.values())
+        is_taken = instance is not None and any(
+            other.instance == instance for other in group.members.values()
+        )
         return "FENCED_INSTANCE_ID" if is_taken else "UNKNOWN_MEMBER_ID"
     return "" if generation == group.generation else "ILLEGAL_GENERATION"
 

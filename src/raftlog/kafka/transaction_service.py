@@ -142,8 +142,8 @@ class TransactionService:
         and kafkajs does not resend it. kafkajs does, however, replace a connection that was closed beforehand.
         """
         inherited = self._machine.transactions.open()
-        newest = max((one.index for one in inherited), default=0)
-        tokens = {one.token for one in inherited}
+        newest = max((transaction.index for transaction in inherited), default=0)
+        tokens = {transaction.token for transaction in inherited}
         for connection in itertools.chain(*self.listeners):
             if connection.origin.applied < newest and connection.origin.token not in tokens:
                 self.retired.add(connection.origin)

@@ -260,7 +260,7 @@ def _runs(pieces: list[Piece], bytes_max: int) -> Iterator[list[Piece]]:
     """Yield groups of consecutive files whose total size fits in ``bytes_max``. A larger file is its own group."""
     run: list[Piece] = []
     for piece in pieces:
-        if run and sum(one.length for one in run) + piece.length > bytes_max:
+        if run and sum(earlier.length for earlier in run) + piece.length > bytes_max:
             yield run
             run = []
         run.append(piece)

@@ -104,7 +104,8 @@ class Node:
             self._scrubber = asyncio.create_task(scrub(unverified, self._fail))
         self.recovery_s = time.perf_counter() - begun
         logs = "; ".join(
-            f"term {one.hard.term}, log [{one.first_index}, {one.last_index}]" for one in self.wal.logs
+            f"term {shard_log.hard.term}, log [{shard_log.first_index}, {shard_log.last_index}]"
+            for shard_log in self.wal.logs
         )
         log.info(
             "node %d of %s: %s, recovered in %.3f s", config.node_id, config.cluster, logs, self.recovery_s

@@ -213,7 +213,7 @@ class Fleet:
         if self._plan.batched:
             syncs = min(syncs, 1)
         else:
-            packets = [(to, [one]) for to, packet in packets for one in packet]
+            packets = [(to, [shard_message]) for to, packet in packets for shard_message in packet]
         sent = sum(map(len, out.values()))
         cost_s = (
             MESSAGE_S * (sent + sum(map(len, inbox)))

@@ -182,7 +182,7 @@ class Transactions:
     ) -> None:
         self._topics, self._consumers = topics, consumers
         self.ids = {name: _id_from(raw) for name, raw in (state or {}).items()}
-        self._included = sum(one.size for one in self.open())
+        self._included = sum(transaction.size for transaction in self.open())
 
     def state(self) -> dict[str, Any]:
         """Return the state as JSON values, for a snapshot."""
@@ -194,7 +194,7 @@ class Transactions:
 
     def unstable(self, group: str) -> set[Place]:
         """Return the partitions for which an open transaction has a pending offset for the group. O(ids)."""
-        return {place for one in self.open() for place in one.offsets.get(group, ())}
+        return {place for transaction in self.open() for place in transaction.offsets.get(group, ())}
 
     def expired(self, at_ms: int, retention_ms: int) -> list[str]:
         """Return the ids whose transaction has timed out, or that have been unused for ``retention_ms``. O(ids)."""
@@ -216,8 +216,8 @@ class Transactions:
         """Return the Kafka error that prevents the producer from committing the group's offsets now, or "" if none."""
         if refused := _refusal(self.ids.get(name), who):
             return refused
-        one = self.ids[name].open
-        return "" if one is not None and group in one.offsets else "INVALID_TXN_STATE"
+        transaction = self.ids[name].open
+        return "" if transaction is not None and group in transaction.offsets else "INVALID_TXN_STATE"
 
     def apply(self, entry: Entry) -> Outcome:
         """Apply a transaction command. Raises ValueError, KeyError or TypeError if it is malformed."""
@@ -261,12 +261,14 @@ class Transactions:
 
     def topic_deleted(self, topic: str) -> None:
         """Remove a deleted topic from the open transactions."""
-        for one in self.open():
-            self._included -= one.size
-            one.partitions = {place for place in one.partitions if place[0] != topic}
-            for group, offsets in one.offsets.items():
-                one.offsets[group] = {place: offset for place, offset in offsets.items() if place[0] != topic}
-            self._included += one.size
+        for transaction in self.open():
+            self._included -= transaction.size
+            transaction.partitions = {place for place in transaction.partitions if place[0] != topic}
+            for group, offsets in transaction.offsets.items():
+                transaction.offsets[group] = {
+                    place: offset for place, offset in offsets.items() if place[0] != topic
+                }
+            self._included += transaction.size
 
     def _init(
         self, term: int, name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int
@@ -288,14 +290,14 @@ class Transactions:
     def _add(
         self, held: TransactionalId, index: int, at_ms: int, token: int, raw: list[Any], groups: list[str]
     ) -> Outcome:
-        one = held.open or OpenTransaction(index, at_ms)
-        places = {(topic, number) for topic, number in raw} - one.partitions
-        new_groups = [group for group in groups if group not in one.offsets]
+        transaction = held.open or OpenTransaction(index, at_ms)
+        places = {(topic, number) for topic, number in raw} - transaction.partitions
+        new_groups = [group for group in groups if group not in transaction.offsets]
         if refused := self._include(places, len(new_groups)):
             return Outcome(refused)
-        one.partitions |= places
-        one.offsets |= {group: {} for group in new_groups}
-        held.open, one.token = one, token
+        transaction.partitions |= places
+        transaction.offsets |= {group: {} for group in new_groups}
+        held.open, transaction.token = transaction, token
         return Outcome()
 
     def _commit_offsets(
@@ -392,9 +394,15 @@ def _given(holder: ProducerEpoch) -> Outcome:
 
 def _id_state(held: TransactionalId) -> list[Any]:
     state: list[Any] = [held.holder, held.previous, held.timeout_ms, held.used_ms, held.committed]
-    if (one := held.open) is not None:
-        offsets = {group: offsets_state(offsets) for group, offsets in one.offsets.items()}
-        state += [one.index, one.at_ms, one.token, sorted(one.partitions), offsets]
+    if (transaction := held.open) is not None:
+        offsets = {group: offsets_state(offsets) for group, offsets in transaction.offsets.items()}
+        state += [
+            transaction.index,
+            transaction.at_ms,
+            transaction.token,
+            sorted(transaction.partitions),
+            offsets,
+        ]
     return state
 
 
