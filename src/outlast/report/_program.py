@@ -19,7 +19,7 @@ from outlast.history.history import History
 from outlast.history.wording import joined, plural
 from outlast.report.findings import CheckResult
 
-_UNCHECKED_LOCK: Final = (
+UNCHECKED_LOCK: Final = (
     "whether a process went on without its advisory lock; stored_ids or invariants can show that"
 )
 
@@ -77,7 +77,7 @@ class ProgramReport(Documented):
         if self.unchecked:
             notes.append(("Not checked", joined(self.unchecked)))
         if self.has_unchecked_lock:
-            notes.append(("Not checked", _UNCHECKED_LOCK))
+            notes.append(("Not checked", UNCHECKED_LOCK))
         if self.started_late:
             notes.append(
                 (

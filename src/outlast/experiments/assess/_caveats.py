@@ -19,6 +19,8 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
         yield f"{what}. {' '.join(cluster_errors[0].split())}"
     if program_errors := [run.error for run in runs if run.is_program_error]:
         yield program_errors[0]
+    for unchecked in dict.fromkeys(text for run in runs for text in run.unchecked):
+        yield f"Outlast did not check {unchecked}."
     if archiver_errors := [run.archiver_error for run in runs if run.archiver_error]:
         yield f"{FAILING_ARCHIVER}: {archiver_errors[0]}"
     already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}

@@ -17,6 +17,7 @@ from outlast.experiments.assess.timeline import Document, timeline_of
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._programs import HEADLINE
 from outlast.history.assessment import FindingKind
+from outlast.report._program import UNCHECKED_LOCK
 from outlast.report._sentence import sentence
 from outlast.systems._program_failures import ProgramFailure
 
@@ -86,7 +87,19 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         open_kinds=frozenset(open_kinds - found.keys()),
         gap=undecided[0]["summary"].partition("\n")[0] if undecided else "",
         has_other_failure=any(check["verdict"] == "fail" for check in undecided),
+        unchecked=_unchecked(report),
     )
+
+
+def _unchecked(report: Document) -> tuple[str, ...]:
+    """Return what the run's own report lists as "Not checked"."""
+    program = report.get("program")
+    if not program:
+        return ()
+    unchecked = list(program["unchecked"])
+    if program["has_unchecked_lock"]:
+        unchecked.append(UNCHECKED_LOCK)
+    return tuple(unchecked)
 
 
 def _has_moved_back(report: Document) -> bool:

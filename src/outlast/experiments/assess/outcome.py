@@ -71,6 +71,7 @@ class RunOutcome:
         is_cluster_error: Whether a cluster error, such as a failed start, ended the run without a report.
         is_program_error: Whether the run was aborted because the user's program did not start working.
         is_inapplicable: Whether the failure cannot happen to the user's program, and so is not required for a pass.
+        unchecked: What the run could not check about the user's program.
         has_other_failure: Whether a check failed that belongs to no kind of finding.
         is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
         by_design: Whether the configuration allows that loss.
@@ -113,6 +114,7 @@ class RunOutcome:
     on_reused_lab: bool = False
     is_program_error: bool = False
     is_inapplicable: bool = False
+    unchecked: tuple[str, ...] = ()
 
     @property
     def is_evidence(self) -> bool:
