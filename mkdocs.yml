@@ -74,6 +74,9 @@ nav:
       - reference/suites.md
       - reference/faults.md
       - reference/workloads.md
+      - reference/drill-files.md
+      - reference/applications.md
+      - reference/pytest.md
       - reference/checks.md
       - reference/rules.md
       - reference/python.md

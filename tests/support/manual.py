@@ -41,6 +41,7 @@ PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
 NOT_RUN = {
     "outlast drill primary-partition --set sync=off -- python manage.py": "it needs the reader's project",
     "outlast drill primary-power-off --http": "it needs the reader's project; tests/drills tests --http",
+    "outlast drill primary-power-off --setup": "it needs the reader's project; tests/drills tests --setup",
     "outlast assess managed --rto": "it needs the reader's project; tests/drills/test_assess_program.py tests it",
     "outlast collect": "it needs hosts to read; tests/e2e/test_collect.py tests it",
     "outlast assess --compose": "it needs the reader's project; tests/e2e/test_scratch_killed.py runs it",

@@ -80,8 +80,8 @@ def test_an_invalid_command_line_is_detected(line: str) -> None:
         check(line)
 
 
-def test_the_page_on_pytest_names_every_setting_and_its_commands_parse() -> None:
-    text = PAGE.read_text()
+def test_the_pages_on_pytest_name_every_setting_and_their_commands_parse() -> None:
+    text = (ROOT / "docs/reference/pytest.md").read_text()
     assert all(f"`{name}`" in text for name in pytest_plugin.INI)
     for option in re.findall(
         r'addoption\(\s*"(--ha-[a-z-]+)"', (ROOT / "src/outlast/pytest_plugin.py").read_text()
