@@ -25,7 +25,7 @@ from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.monitor import WRITES
 from outlast.plugins.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
 from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast.plugins.postgres.section import POSTGRESQL, with_parameters
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.views import Connection, slot_names
 from outlast.systems.wait import wait_for, wait_for_with_logs
@@ -115,13 +115,13 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
         """Write the parameters to each node's ``node.conf``, and reload the servers."""
+        self.spec = with_parameters(self.spec, parameters)
+        known = POSTGRESQL.of(self.spec).parameters
         for node in self.spec.nodes:
             host = self.lab.hosts[node.name]
-            known = {**POSTGRESQL.of(self.spec).parameters, **parameters}
             await host.put(settings.NODE_CONF, settings.node_conf(node, known).encode())
-            with contextlib.suppress(
-                psycopg.Error, OSError, TimeoutError
-            ):  # a server that is down reads the file when it starts
+            # A server that is down reads the file when it starts.
+            with contextlib.suppress(psycopg.Error, OSError, TimeoutError):
                 async with await self.connect(node.name) as connection:
                     await connection.execute("SELECT pg_reload_conf()")
 
