@@ -261,8 +261,12 @@ async def _run(*argv: str) -> str:
     process = await asyncio.create_subprocess_exec(
         *argv, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
     )
-    async with asyncio.timeout(scaled(TIMEOUT_S)):
-        out, err = await process.communicate()
+    try:
+        async with asyncio.timeout(scaled(TIMEOUT_S)):
+            out, err = await process.communicate()
+    except TimeoutError:
+        process.kill()
+        raise HostError(f"{' '.join(argv)} did not finish within {scaled(TIMEOUT_S):g} s") from None
     if process.returncode != 0:
         raise HostError(f"{' '.join(argv)}: {err.decode(errors='replace').strip()}")
     return out.decode()

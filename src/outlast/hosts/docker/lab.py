@@ -181,7 +181,9 @@ class DockerLab(AgentLab[DockerHost]):
     async def leftovers(self) -> list[str]:
         """Return a description of each of the lab's Docker objects that still exists."""
         wanted = container.of_lab(self.folder)
-        containers = await ask("listing volumes", lambda daemon: daemon.containers(all=True, filters=wanted))
+        containers = await ask(
+            "listing containers", lambda daemon: daemon.containers(all=True, filters=wanted)
+        )
         name = self._made_from["network"]
         volumes = await ask("listing volumes", lambda daemon: daemon.volumes(filters=wanted))
         return [
