@@ -148,6 +148,6 @@ def seconds_words(seconds: float) -> str:
 def bytes_words(value: float) -> str:
     """Format a number of bytes for display, such as ``1.5 MB``."""
     for unit, size in (("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):
-        if value >= size:
-            return f"{value / size:.3g} {unit}"
+        if (rounded := float(f"{value / size:.3g}")) >= 1:
+            return f"{rounded:g} {unit}"
     return f"{value:.0f} B"
