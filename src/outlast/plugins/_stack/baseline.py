@@ -1,4 +1,4 @@
-"""Records the state of a freshly started stack, so that a later drill can check whether the lab is reusable."""
+"""Records the state of a freshly started lab, so that a later drill can check whether the lab is reusable."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _AWAITED: Final = ("Sync Standby", "Quorum Standby")
 
 @dataclass(frozen=True, slots=True)
 class StackBaseline:
-    """A snapshot of the servers and the hosts of a healthy stack.
+    """A snapshot of the servers and the hosts of a healthy lab.
 
     Attributes:
         servers: The state of the PostgreSQL servers.
@@ -42,7 +42,7 @@ class StackBaseline:
 
 
 async def stack_baseline(cluster: StackCluster) -> StackBaseline:
-    """Return the present state of a healthy stack. Raises ClusterError, HostError or TimeoutError."""
+    """Return a snapshot of a healthy lab's servers and hosts. Raises ClusterError, HostError or TimeoutError."""
     stack = stack_of(cluster.spec)
     if running(stack, "pgpool"):
         raise ClusterError("Outlast cannot see which Pgpool-II leads, and which servers it has detached")

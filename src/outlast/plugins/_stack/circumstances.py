@@ -1,4 +1,4 @@
-"""Derives, from the user's files and the facts collected from their hosts, which failures apply to a stack."""
+"""Decides which failures an assessment can test, from the user's files and the facts collected from their hosts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _WITH_LOOPBACK: Final = frozenset({"*", "0.0.0.0", "127.0.0.1", "localhost"})
 
 
 def circumstances_of(spec: ClusterSpec) -> Circumstances:
-    """Return the facts that decide which failures to try, for a cluster whose files run as written."""
+    """Return the properties that decide which failures to test, for a lab that runs the user's own files."""
     stack = stack_of(spec)
     deployment = Deployment(stack)
     nodes = {node.name for node in spec.nodes}

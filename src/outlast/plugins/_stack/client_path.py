@@ -68,8 +68,8 @@ def entry_addresses(spec: ClusterSpec) -> list[tuple[str, int]]:
 def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
     """Return the services that writes depend on.
 
-    The proxies come first, from the outermost inwards. The programs that move their virtual IP addresses follow, and
-    then the DCS process on the primary's host.
+    The proxies come first, from the outermost inwards. Next are the programs that move virtual IP addresses, such
+    as keepalived. Last is the DCS process on the primary's host, if there is one.
     """
     ends = entry_addresses(spec)
     entry = ends[0][0]
@@ -127,8 +127,8 @@ def _entry_listeners(
 ) -> list[Listener]:
     """Return the proxy listeners at the addresses and ports in `ends`, to which the clients connect.
 
-    If no port matches, the fallback is an HAProxy on the same host. `listeners` has only one write port for each
-    HAProxy, and the user may have chosen another.
+    If no listener has a matching port, return the HAProxy listeners at those addresses instead. `listeners` has
+    only one write port for each HAProxy, and the user may have chosen a different one.
     """
     exact, others = list[Listener](), list[Listener]()
     for address, port in ends:
@@ -157,7 +157,10 @@ def _leads_to(stack: Stack, outer: Listener, inner: Listener) -> bool:
 
 
 def _used_instance(spec: ClusterSpec, hosts: Sequence[str]) -> str:
-    """Return the drill target for a program's instance in use: "primary" if it runs there, or else its first host."""
+    """Return the drill target that selects the instance in use, for a program that runs on `hosts`.
+
+    That is "primary" if the primary's host is among `hosts`, and otherwise the first of them.
+    """
     return "primary" if spec.primary().name in hosts else hosts[0]
 
 

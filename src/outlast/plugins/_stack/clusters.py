@@ -29,11 +29,12 @@ class UserCluster:
     """A cluster in the user's files.
 
     Attributes:
-        origin: The cluster's directory of hosts, or else the path by which messages refer to the cluster.
+        origin: The "directory of hosts" (a directory with one subdirectory for each host) that holds the cluster.
+            If the files are not arranged that way, the path that messages use for the cluster.
         members: The cluster's nodes.
         name: The name that ``--cluster`` selects.
         loose: The cluster's files if they are not arranged by host, or None for a directory of hosts.
-        groups: The members of every cluster in the same directory of hosts.
+        groups: One list of members for each cluster in the same directory of hosts, including this cluster.
         added: The files that the user passed in addition to the directory of hosts.
     """
 
@@ -91,7 +92,10 @@ class UserClusters:
     manifests: OperatorManifests = field(default_factory=OperatorManifests)
 
     def with_manifests(self) -> UserClusters:
-        """Return a copy that includes the clusters in Kubernetes operator manifests, which cannot run as written."""
+        """Return a copy that also has the clusters in Kubernetes operator manifests.
+
+        A lab cannot run those manifests directly.
+        """
         return replace(
             self, manifests=find_manifests(self.listing, [cluster.name for cluster in self.clusters])
         )
@@ -125,13 +129,13 @@ class UserClusters:
         )
 
     def _check_manager(self, chosen: Sequence[UserCluster]) -> None:
-        """Raise ConfigError if the user passed Patroni's live settings for a cluster of another manager."""
+        """Raise ConfigError if the user passed ``patronictl show-config`` output but chose no Patroni cluster."""
         if not all(cluster.has_other_manager for cluster in chosen):
             return
         live = list(filter(_is_named_live_settings, self.strays.files))
         for cluster in self.clusters:
-            # Skip a file that lies beside its own cluster's files. A glob such as `shop/* billing/*` passes it along
-            # with them.
+            # Ignore a show-config file that is in the directory of one of its own cluster's nodes. The user may
+            # have passed it unintentionally, with a glob such as `shop/* billing/*`.
             live += [
                 file
                 for file in cluster.named_live_settings
@@ -208,7 +212,10 @@ def find_clusters(arguments: Sequence[str]) -> UserClusters:
 
 
 def check_live_settings(clusters: Sequence[UserCluster]) -> None:
-    """Raise ConfigError if a show-config file could belong to several clusters, or one cluster has differing ones."""
+    """Check the ``patronictl show-config`` files that the user passed as arguments.
+
+    Raises ConfigError if one file could belong to several clusters, or if a cluster has several files that differ.
+    """
     owners: dict[str, list[str]] = {}
     for cluster in clusters:
         named = cluster.named_live_settings
@@ -237,9 +244,10 @@ def _is_named_live_settings(file: FoundFile) -> bool:
 def _add_live_settings(
     on_hosts: Sequence[UserCluster], loose: Sequence[LooseCluster], strays: LooseCluster
 ) -> None:
-    """Assign the ``show-config`` files that the user passed to the clusters in directories of hosts.
+    """Give the ``patronictl show-config`` files that the user passed to each cluster in `on_hosts`.
 
-    A file that lies beside the files of a cluster in `loose` stays with that cluster.
+    `on_hosts` are the clusters whose files are arranged in one directory for each host, and `loose` are the others.
+    A file in the directory of a node in `loose` stays with that node's cluster.
     """
     far = [file for cluster in loose for file in cluster.files if not cluster.is_beside(file.listed)]
     live = list(dict.fromkeys(filter(_is_named_live_settings, (*strays.files, *far))))
@@ -275,5 +283,8 @@ def holds_own_files(paths: Sequence[str]) -> bool:
 
 
 def place(paths: Sequence[str], cluster: str | None = None) -> Stack:
-    """Return the stack of the only cluster in `paths`, or of the named cluster. Raises ConfigError."""
+    """Return the hosts and files of the only cluster in `paths`, or of the one named `cluster`.
+
+    Raises ConfigError.
+    """
     return find_clusters(paths).chosen(cluster).read()

@@ -1,4 +1,4 @@
-"""Finds the address, port, role and database with which production's clients connect to a stack."""
+"""Finds the address, port, role and database that clients use in production, from the user's deployment files."""
 
 from __future__ import annotations
 
@@ -97,7 +97,11 @@ def entry_of(stack: Stack) -> str:
 
 
 def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:
-    """Return the facts of each HAProxy read port, by ``HOST:PORT``. HOST is the proxy's virtual IP if it has one."""
+    """Describe each HAProxy port for read-only traffic, keyed by ``HOST:PORT``.
+
+    If the port is bound to all addresses, HOST is the proxy's virtual IP if it has one, or else the proxy's own
+    address. A host name replaces the address if one is known.
+    """
     moving = virtual_addresses(stack)
     virtual = {host: address for address, hosts in reversed(moving.items()) for host in hosts}
     names = {address: name for name, address in reversed(stack.names.items())}
@@ -144,7 +148,7 @@ def uses_tls(stack: Stack) -> bool:
 
 
 def listeners_of(stack: Stack) -> Iterator[Listener]:
-    """Yield the port for writes of each proxy and pooler."""
+    """Yield a listener for each proxy and pooler, with the port on which it accepts writes."""
     yield from _haproxy(stack)
     yield from map(_pgbouncer, running(stack, "pgbouncer"))
     for service in running(stack, "pgpool"):
@@ -204,7 +208,8 @@ def application(stack: Stack) -> tuple[str, str, str]:
         if rule.method in PASSWORD_METHODS and not rule.is_local and rule.databases != [REPLICATION]
     ]
     if any(rule.databases == rule.users == ["all"] for rule in rules):
-        rules = []  # a rule admits every user to every database
+        # One rule admits every user to every database, so pg_hba does not restrict the choice.
+        rules = []
     admitted = [name for rule in rules for name in rule.users]
     observed = [name for name in application_roles(stack) if name in admitted or not admitted]
     users = [*observed, *admitted, *pooler_passwords(stack)]

@@ -1,4 +1,7 @@
-"""The fault that runs a user's shell command, and the variants of the standard faults for sealed hosts."""
+"""Faults for labs that run the user's own files on sandboxed hosts.
+
+One fault runs a user's shell command. The others are variants of the standard faults.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +42,10 @@ if TYPE_CHECKING:
 
 _UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
 _UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
-"""The fault mechanisms that sealed hosts do not support.
+"""The fault mechanisms that are not supported in a lab that runs the user's own files.
 
-Like the faults in `_UNSUPPORTED`, they rely on the block devices, paths, certificates or backups of a generated lab.
+Like the faults in `_UNSUPPORTED`, they need block devices, paths, certificates or backups that exist only in a lab
+whose configuration Outlast generates.
 """
 _PARTIAL_PARTITIONS: Final = ("majority-ring", "dcs-only", "replication-only")
 
@@ -58,7 +62,10 @@ class RunCommand(Operation):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return a reason unless the cluster runs on sealed hosts. The user's commands may run only in that sandbox."""
+        """Return why the fault is unavailable, or None if the lab runs the user's own files.
+
+        Only the hosts of such a lab are sandboxed, and the user's commands must not run outside a sandbox.
+        """
         return (
             None
             if cluster.spec.system == SYSTEM
@@ -123,7 +130,7 @@ def _control(cluster: Cluster) -> HostControl:
 
 
 class Shutdown(StopAll):
-    """Stops the hosts' units through each host's service manager.
+    """Shuts hosts down cleanly, by having each host's service manager stop its systemd units.
 
     ``outlast stop`` adds the parameter ``whole_host``, which stops the DCS together with the other units.
     """
@@ -140,7 +147,8 @@ class Shutdown(StopAll):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Stop the units on all target hosts in parallel.
 
-        Unless ``whole_host`` is set, the DCS stops last or not at all.
+        Unless ``whole_host`` is set, the DCS stops after the other units. On a database node, it then keeps running
+        unless the parameter ``dcs`` is set.
         """
         stop, params = _control(cluster).stop_services, injection.params
         timeout_s = number(params, "stop_s")
@@ -167,7 +175,7 @@ class SharedHostDcsSignal(DcsSignal):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Find the members' processes."""
+        """Find the DCS process on each target."""
         store = _control(cluster).dcs_program()
         return await ProcessSignal.prepare(self, cluster, targets, {"process": store}, rng)
 
@@ -196,7 +204,7 @@ class OwnPortsPartition(NetPartition):
     ) -> Injection:
         """Plan the partition. For ``dcs-only``, first ask the running DCS for its ports.
 
-        A unit or a script may set the ports in a way that Outlast does not parse.
+        The running DCS is asked because a unit or a script may set its ports in a way that Outlast does not parse.
         """
         if params["kind"] == "dcs-only":
             self._listening = tuple(sorted(await _control(cluster).dcs_ports()))
@@ -211,7 +219,8 @@ class OwnPortsPartition(NetPartition):
         stores = dict.fromkeys((*self._listening, *facts["dcs_ports"]))
         ports = tuple(stores if params["kind"] == "dcs-only" else servers)
         if params["kind"] == "dcs-only" and facts["manager"] == "patroni" and not cluster.spec.dcs:
-            # With Raft, each Patroni is a member of the DCS, so isolate the targets on the DCS's ports.
+            # With Patroni's built-in Raft, the nodes themselves form the DCS. Cut the targets off from all hosts,
+            # but only on the Raft ports.
             isolation = super().rules(cluster, targets, {**params, "kind": "isolate"}, rng)
             return [replace(rule, ports=ports) for rule in isolation]
         return [
@@ -244,7 +253,10 @@ def _partition_id(partition: Injection) -> str:
 
 
 def adapted(kind: Fault) -> Fault:
-    """Return the variant of a fault for sealed hosts. An unsupported fault is returned marked as unavailable."""
+    """Return the variant of a fault for a lab that runs the user's own files.
+
+    If such a lab does not support the fault, return a copy whose ``unavailable_reason`` says so.
+    """
     if isinstance(kind, DcsSignal):
         return SharedHostDcsSignal(kind.name, kind.about, kind.number, kind.on)
     if type(kind) is NetPartition:

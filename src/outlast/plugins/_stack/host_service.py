@@ -1,4 +1,4 @@
-"""The hosts of a stack that run neither PostgreSQL nor a DCS."""
+"""The hosts in the user's deployment that run neither PostgreSQL nor a DCS."""
 
 from outlast.plugins._stack.section import SYSTEM
 from outlast.systems.base import Role

@@ -19,7 +19,11 @@ from outlast.systems._start_copy import START_COPY
 
 @contextlib.contextmanager
 def sharing_initdb(root: Path) -> Iterator[None]:
-    """Give the cached initdb output to a host that is about to bootstrap, or else cache the output that it creates."""
+    """Share initdb's output between labs. Wrap this around the bootstrap of the host whose root is ``root``.
+
+    If there is cached output, it is put on the host before the block runs. Otherwise the output that the host
+    creates is cached afterwards. This does nothing unless a cache is set in ``START_COPY``.
+    """
     if (copy := START_COPY.get()) is None:
         yield
         return

@@ -1,4 +1,4 @@
-"""Lowers the parameters of PostgreSQL that need more memory than a lab has."""
+"""Lowers the PostgreSQL memory settings that are too large for the machine on which the lab runs."""
 
 from __future__ import annotations
 

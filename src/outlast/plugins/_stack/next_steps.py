@@ -1,4 +1,4 @@
-"""Suggests a command that works when the user passes templates, Ansible roles or Helm charts."""
+"""Tells the user what to run instead when Outlast refuses input such as templates, Ansible roles or Helm charts."""
 
 from __future__ import annotations
 
@@ -54,14 +54,17 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
         for file in found.listing.loose
         if file.is_regular and file.name.endswith(_TOOL_SUFFIXES)
     ]
-    # If a cluster was reviewed, report only code that has settings of its own. A playbook may just copy the reviewed
-    # files.
+    # If a cluster was reviewed, report only deployment code that contains settings itself. Other code, such as a
+    # playbook, may do no more than copy the files that were reviewed.
     is_reviewed = bool(found.clusters or found.manifests.clusters)
     return next((item for item in describe_deployments(rest) if item.holds_settings or not is_reviewed), None)
 
 
 def instead_of_translating(sources: Sequence[str]) -> str:
-    """Return advice on testing the cluster that a deployment tool in `sources` really builds, or ""."""
+    """Return advice on how to test the cluster as the user's deployment tool builds it, or "" if there is none.
+
+    Without that, Outlast tests only a cluster file that it has translated from `sources`.
+    """
     for file in filter(os.path.isfile, sources):
         if step := as_deployed_step(format_of(file) or "", Path(file)):
             return f"{file} is only translated; {step}"
@@ -87,9 +90,13 @@ def naming_next_steps(sources: Sequence[str], *, is_translating: bool) -> Iterat
 
 
 def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
-    """Return an error that says what kind of files `sources` are and what to run instead, or else `error` itself.
+    """Return `error` with advice on what to run instead, or unchanged if no advice applies.
 
-    `is_translating` is true if an importer raised the error. An importer's message about its own file is kept.
+    If `sources` hold no configuration of a cluster manager, the message may also be replaced by one that says what
+    kind of files they are.
+
+    `is_translating` is true if an importer raised the error. The message is then kept if it is about a main input
+    file in a format that can be imported.
     """
     if not _is_about_files(error, sources):
         return error
@@ -133,7 +140,7 @@ def _instead_of_running(sources: Sequence[str]) -> str:
 def _described(sources: Sequence[str]) -> list[Unreviewable]:
     """Describe what kind of files the sources are.
 
-    For a part of a project, such as a template, describe the project.
+    If a source is only one part of a project, such as a template, describe the project around it.
     """
     paths = [Path(source) for source in sources]
     files = [path for path in paths if not path.is_dir()]

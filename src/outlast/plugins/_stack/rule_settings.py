@@ -1,4 +1,4 @@
-"""Extracts the effective settings that the rules for failure causes refer to. None of these holds a secret."""
+"""Extracts the effective settings that Outlast's rules use to explain why a drill failed. None is a secret."""
 
 from __future__ import annotations
 

@@ -15,7 +15,10 @@ from typing import Final
 MOUNTED: Final = "/var/lib/outlast/mounted"
 ACCESS: Final = "/var/lib/outlast/shares"
 _PARTITIONS: Final = "partitions"
-"""The name of a directory, beside a host's root, with one empty file for each partition that now isolates the host."""
+"""The name of the directory that records which network partitions currently isolate a host.
+
+It is next to the host's root directory, and has one empty file for each partition.
+"""
 
 
 class HostShares:
@@ -37,7 +40,7 @@ class HostShares:
         return self._partitions.exists()
 
     def cut(self, partition: str) -> None:
-        """Take the shares away, if the host has any."""
+        """Cut the host off from the shared directories, if it has any. `partition` is the network partition's ID."""
         if not self._mounted.exists():
             return
         self._partitions.mkdir(exist_ok=True)
@@ -45,7 +48,7 @@ class HostShares:
         self._access.unlink(missing_ok=True)
 
     def restore(self, partition: str) -> None:
-        """Give the shares back, unless another partition still cuts the host off."""
+        """Restore access to the shared directories, unless another network partition still isolates the host."""
         if not self.was_cut:
             return
         (self._partitions / partition).unlink(missing_ok=True)

@@ -48,7 +48,7 @@ class StartLogs:
         return end_of(path).decode(errors="replace") if path.exists() else ""
 
     def quoted(self, text: str) -> str:
-        """Return a text's errors and last lines, indented."""
+        """Return the error lines and the last lines of a log, redacted and indented for use in a message."""
         lines = dict.fromkeys(re.sub(r"(?m)^\d{4}-\S+ \S+ (\[\d+\] )?", "", text).splitlines()[-400:])
         return "".join(f"\n    {line}" for line in excerpt(self._redacted("\n".join(lines)), ()))
 

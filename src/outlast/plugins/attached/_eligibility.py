@@ -11,14 +11,15 @@ from outlast.plugins.attached.spec import AttachedNode
 
 @dataclass(slots=True)
 class Eligibility:
-    """The attached nodes that a manager would not promote now.
+    """A cluster manager's report on which nodes it would not promote now, and why.
 
     Attributes:
         barred: The nodes that are configured never to be promoted.
         absent: The nodes that the manager does not list as members.
         asynchronous: The nodes that are not synchronous standbys, if the manager promotes only those.
         settle_s: How long the manager can take to list a standby that has just begun to stream.
-        barred_by: The setting that bars a node, such as "its tag nofailover", if it is known.
+        barred_by: For each node in ``barred``, the setting that prevents its promotion, if known. An example is
+            "its tag nofailover".
         watchdog_failed: The nodes that require a watchdog but report that they cannot use it.
         silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
         lists_others: Whether the manager has members besides the nodes that it was asked about.

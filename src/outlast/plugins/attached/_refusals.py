@@ -21,7 +21,10 @@ from outlast.run.plan import PlannedInjection, make_plan
 
 
 class RefusalKind(StrEnum):
-    """Why a drill is refused, hardest to overcome first. ``--allow`` can lift ``PERMISSION`` and ``SHARED``."""
+    """The kinds of reason for refusing a drill, ordered from the hardest to overcome to the easiest.
+
+    The user can lift ``PERMISSION`` and ``SHARED`` with ``--allow``.
+    """
 
     NOT_OFFERED = "not offered"
     LIMITS = "limits"
@@ -45,7 +48,8 @@ class DrillRefusal:
 def drill_refusal(attached: AttachedSpec, drill: DrillSpec) -> DrillRefusal | None:
     """Return the refusal that is hardest to overcome, or None.
 
-    A target such as ``primary`` counts as every host that it can resolve to. The guards check again before each fault.
+    A target such as ``primary`` is checked against every host that it could resolve to. During the run,
+    ``GuardedFault`` checks again before each fault.
     """
     refusals = list(_refusals(attached, drill))
     return min(refusals, key=lambda refusal: list(RefusalKind).index(refusal.kind), default=None)
@@ -76,7 +80,7 @@ def program_of(attached: AttachedSpec, fault: str, params: Mapping[str, JSON]) -
 
 
 def takes_dcs_member(attached: AttachedSpec, fault: str, params: Mapping[str, JSON]) -> bool:
-    """Return whether a fault takes away a DCS member that runs on its target."""
+    """Return whether a fault would disrupt a DCS member, if one runs on the fault's target."""
     program = program_of(attached, fault, params)
     return program in (None, *DCS_PROGRAMS) and params.get("kind") != "replication-only"
 

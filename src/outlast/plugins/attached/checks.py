@@ -49,7 +49,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         await _leader(cluster, found),
         *await _client_path(cluster),
         _failover(found, mine, refused),
-        # Unreachable servers have a check of their own, above.
+        # Leave out unreachable servers here, because the check "servers answer" above reports them.
         *_remarks(describe(found.asked, [server for server in seen if server.survey], None).remarks),
         *await _machines_and_failover(cluster),
     ]
@@ -81,7 +81,7 @@ async def _machines_and_failover(cluster: AttachedServers) -> list[Diagnosis]:
 
 
 async def _machine(machines: Machines, node: str) -> Diagnosis:
-    """Start an agent on a node's machine, and report its capabilities and clock offset."""
+    """Start Outlast's remote agent on a node's machine, and report what it can do there and the clock offset."""
     what = f"machine of {node}"
     try:
         offset_s, error_s = await (await machines.agent(node)).clock_offset()

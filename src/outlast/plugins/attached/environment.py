@@ -13,7 +13,11 @@ from outlast.plugins.attached.spec import AttachedSpec
 
 
 async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
-    """Return the libpq environment for a lab, and open the relay if its platform needs one. Raises OutlastError."""
+    """Return the libpq environment for an attached cluster. Raises OutlastError.
+
+    If the cluster is on a platform such as Kubernetes, this also opens any relay (a local port that forwards to a
+    server) that is needed to reach it.
+    """
     attached = spec.attached(lab)
     direct = environment(attached, node)  # rejects an unknown node before anything starts
     if attached.borrows_password and attached.secrets:
@@ -21,13 +25,13 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
         direct["PGPASSFILE"] = attached.secrets.passfile
     if not attached.platform:
         return direct
-    # imported lazily: only clusters on a platform need it
+    # Imported here, because only clusters on a platform such as Kubernetes need this module.
     from outlast.plugins.attached.guarded import attached_cluster
 
     cluster = attached_cluster(lab, attached.cluster(), attached)
     await cluster.reach()
-    # Connect to one node only: a relay accepts connections even for a server that is down, so libpq would not try the
-    # next host.
+    # Give libpq only one node. A forwarded local port accepts connections even if its server is down, so libpq
+    # would not go on to the next host.
     if (node := node or await cluster.primary()) is None:
         raise ClusterError(
             "no node currently accepts writes", hint="check outlast status, or choose a node with --node"
@@ -36,7 +40,7 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
 
 
 def environment(attached: AttachedSpec, node: str | None) -> dict[str, str]:
-    """Return this process's environment with the libpq variables for a node, or for the primary if it is None.
+    """Return this process's environment plus the libpq variables for ``node``, or for the primary if it is None.
 
     No password is added: libpq finds it where the user keeps it. Raises ConfigError for an unknown node.
     """

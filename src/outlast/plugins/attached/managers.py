@@ -1,4 +1,7 @@
-"""The interface through which a manager's plugin supports attaching. Plugins register it under ``attachments``."""
+"""The interface that a plugin implements so that Outlast can attach the clusters of a manager such as Patroni.
+
+Plugins register their implementations under ``attachments``.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ class WantedLeader:
     Attributes:
         leader: The node that should be the primary, or None if there is none.
         paused: Whether automatic failover is off.
-        scope: The manager's name for the cluster, which the ``scope`` key pins.
+        scope: The manager's name for the cluster. The key ``scope`` in the cluster file holds the expected name.
     """
 
     leader: str | None
@@ -44,8 +47,8 @@ class WantedLeader:
 class PrimaryManager(Protocol):
     """A client of a cluster manager, which reports the leader and performs switchovers.
 
-    ``switchover`` is given a target that is streaming and caught up. Only a manager that sets ``checks_lag =
-    True`` may be left to choose the target.
+    The caller of ``switchover`` normally passes a target that is streaming and caught up. It may pass None, which
+    leaves the choice to the manager, only if the class sets ``checks_lag = True``.
     """
 
     async def leadership(self) -> WantedLeader:
@@ -63,7 +66,7 @@ class PrimaryManager(Protocol):
 
 @runtime_checkable
 class HasOutageBound(Protocol):
-    """A manager whose timeouts can be read."""
+    """A client of a cluster manager that can derive the longest expected outage from the manager's timeouts."""
 
     async def outage_s(self) -> float:
         """Return the longest outage that the timeouts allow. Raises OSError if the manager does not respond."""
@@ -89,8 +92,9 @@ class ManagerAccess:
     Attributes:
         apis: The API URL of each node.
         places: The host and port of each node's server.
-        secrets: The source of credentials that the cluster's platform provides, if any.
-        clients: The connection string of the clients' route, which may lead through the manager.
+        secrets: Fetches the API's credentials from where the cluster stores them, or None if there is no such
+            source.
+        clients: The connection string that the cluster's clients use. It may point at the manager itself.
     """
 
     apis: Mapping[str, str]
@@ -129,7 +133,9 @@ class ListedMember:
 
 @dataclass(slots=True)
 class Discovered:
-    """What managers have reported so far. Most fields become the keys of the same name in the cluster file.
+    """What has been learned so far about a cluster that is being attached, by asking its manager.
+
+    Most fields are written to the cluster file, under a key of the same name.
 
     Attributes:
         tls: The certificate files that the user gave.
@@ -149,7 +155,9 @@ class Discovered:
 
 @dataclass(frozen=True, slots=True)
 class MonitorLogin:
-    """How to find and log in to a manager's own PostgreSQL server in a container.
+    """How to find and log in to a monitor that runs in a container.
+
+    A monitor is a PostgreSQL server in which a manager, such as pg_auto_failover, keeps its own state.
 
     Attributes:
         process: Matches the title of one of that server's processes.
@@ -167,11 +175,11 @@ class ManagerAttachment:
         process: The manager's program on each node, or "" if it has none that Outlast may signal.
         feeds_watchdog: Whether that program can arm a watchdog, which resets the machine if the program stops.
         monitor: The manager's own PostgreSQL server, if it has one.
-        superusers: The environment variables from which the manager's container images read a password, each with the
-            variable for the user name.
+        superusers: The environment variables that hold a superuser's login in the manager's container images. Each
+            key is the variable for a password, and its value is the variable for the matching user name.
         sign: A query that returns a row if a server appears to be managed by this manager, or "".
-        how_to_reach: What the user should add to ``outlast attach`` if ``sign`` matches but the manager was
-            not found.
+        how_to_reach: Advice on what to add to ``outlast attach``. It applies when the query ``sign`` returns a row
+            but the manager was not found.
     """
 
     name: str
@@ -187,16 +195,22 @@ class ManagerAttachment:
         return False
 
     async def ask(self, source: str, found: Discovered) -> None:
-        """Query a recognised source and store the result in ``found``. Raises ClusterError if it is unreachable."""
+        """Query the manager at ``source``, which ``recognises`` has accepted, and store the result in ``found``.
+
+        Raises ClusterError if the manager is unreachable.
+        """
 
     def read_settings(self, settings: Mapping[str, object], found: Discovered) -> None:
-        """Store the synchronous mode and the expected outage of the manager's configuration in ``found``."""
+        """Derive the synchronous mode and the expected outage from the manager's ``settings``, into ``found``."""
 
     async def ask_host(self, address: str, found: Discovered) -> None:
         """Like ``ask``, but query the manager's default port on a server's machine."""
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
-        """Store the nodes that a connection's endpoint lists in ``found``. A psycopg.Error means it lists none."""
+        """Ask the server behind ``connection`` for the cluster's nodes, and store them in ``found``.
+
+        The caller takes a psycopg.Error to mean that this server has no list of nodes.
+        """
 
     async def read_configuration(
         self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
@@ -209,7 +223,10 @@ class ManagerAttachment:
 
 
 class SwitchoverAttachment(ManagerAttachment, ABC):
-    """An attachment whose manager can switch over. Its name is a valid value of the ``manager`` key."""
+    """A ``ManagerAttachment`` for a manager that can perform switchovers.
+
+    Its ``name`` is a valid value for the key ``manager`` in a cluster file.
+    """
 
     @abstractmethod
     def missing(self, access: ManagerAccess) -> str | None:

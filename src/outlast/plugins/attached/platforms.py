@@ -1,4 +1,7 @@
-"""The interface for clusters that run on an orchestrator. Plugins register it under ``platforms``."""
+"""The interface for attaching clusters that run on an orchestrator, such as Kubernetes.
+
+Plugins register their implementations under ``platforms``.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +26,8 @@ class PlatformRequest:
     Attributes:
         name: The name of the lab, if the user gave one.
         options: The platform-specific options that the user gave. The platform rejects unknown ones.
-        earlier: Given a lab name, returns the ``AttachedSpec`` in the file that would be overwritten, or
-            None.
+        earlier: A function that takes a lab name. It returns the ``AttachedSpec`` from the existing cluster file
+            that attaching under that name would overwrite, or None.
     """
 
     url: str
@@ -49,11 +52,14 @@ class Platform(ABC):
 
     @abstractmethod
     async def discover(self, request: PlatformRequest) -> Any:
-        """Discover a cluster as a ``spec_type``, keeping the user's edits from the earlier file. Changes nothing."""
+        """Inspect the cluster without changing it, and return its description as an instance of ``spec_type``.
+
+        If the cluster already has a cluster file, the user's edits to that file are kept.
+        """
 
     @abstractmethod
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: Any) -> Cluster:
-        """Return the ``AttachedCluster`` that a ``spec_type`` describes, without contacting it."""
+        """Return the ``AttachedCluster`` for ``attached``, an instance of ``spec_type``, without contacting it."""
 
 
 PLATFORMS = Registry[Platform]("platforms", Platform)

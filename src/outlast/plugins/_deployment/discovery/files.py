@@ -1,4 +1,4 @@
-"""Opens the listed files that may belong to a cluster, and recognises their formats.
+"""Reads those of the user's files that may belong to a cluster, and recognises their formats.
 
 Most unrelated files are ruled out by their first bytes.
 """
@@ -67,13 +67,14 @@ _SCRIPT_KEYWORDS: Final = (
 
 @dataclass(eq=False)
 class FoundFile:
-    """A listed file, with its content and its recognised format.
+    """One of the user's files, with its content and its recognised format.
 
     Attributes:
         kind: The file's format; ``setup`` for a script that changes a cluster; or "" for any other file.
         text: The decoded text, or "" if the file was not read.
         problem: Why the file cannot be read, or "".
-        fragments: For the first file of a directory that Patroni merges, the remaining files in merge order.
+        fragments: Patroni can merge all files of a directory into one configuration. If this is the first file of
+            such a directory, these are the other files, in merge order.
     """
 
     listed: ListedFile
@@ -105,7 +106,10 @@ class FoundFile:
 
     @property
     def is_blank(self) -> bool:
-        """Whether the file is empty. An haproxy.cfg with only comments counts too, because HAProxy has no defaults."""
+        """Whether the file has only whitespace. In a file named haproxy.cfg, comments count as whitespace too.
+
+        HAProxy has no default configuration, so it cannot run with a file that has only comments.
+        """
         return not (self.code if self.listed.name == "haproxy.cfg" else self.text).strip()
 
     @cached_property
@@ -137,7 +141,7 @@ def recognise_files(listed: Sequence[ListedFile]) -> list[FoundFile]:
 
 
 def candidate_files(listed: Sequence[ListedFile]) -> Iterator[ListedFile]:
-    """Leave out source code, documents, data, samples and backup copies."""
+    """Yield the files that may be configuration, skipping source code, documents, data, samples and backups."""
     beside: dict[tuple[str, ...], set[str]] = defaultdict(set)
     for file in listed:
         for depth, name in enumerate(file.parts):
@@ -179,7 +183,10 @@ def _recognised(listed: ListedFile) -> FoundFile | None:
 
 
 def _is_saved_as_text(file: FoundFile, kind: str) -> bool:
-    """Return whether a file with another name is configuration, rather than notes or a log that quote some."""
+    """Return whether a file is configuration although its name does not suggest that.
+
+    Notes and logs that merely quote configuration do not count. ``kind`` is the format that the content suggests.
+    """
     if file.listed.name.lower().endswith((".log", ".out")):
         return kind == "patronictl" and is_only_yaml(file.code)
     if kind in ("patroni", "patronictl", "vip-manager"):
@@ -241,7 +248,10 @@ def content_problem(content: bytes) -> str:
 
 
 def unreadable_reason(path: Path, root: Path) -> str:
-    """Return why a path below root must not be opened, or "". Opening a FIFO would block."""
+    """Return why ``path`` must not be opened, or "" if it is a regular file inside ``root``.
+
+    Special files are refused because opening a FIFO would block.
+    """
     if not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
         return OUTSIDE
     try:

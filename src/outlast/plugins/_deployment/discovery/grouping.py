@@ -1,8 +1,8 @@
-"""Decides which members form one cluster.
+"""Decides which of the nodes in the user's configuration files ("members") form one cluster.
 
-Members with the same ``ClusterKey`` are joined first, starting with the closest files. A node that is left
-alone then joins a group if its different key looks like a mistake. In doubtful cases, members are kept
-separate, because comparing the files of two clusters gives false errors.
+Members with the same ``ClusterKey`` (Patroni's namespace, scope and Citus group) are joined first, starting with
+the closest files. A node that is left alone then joins a group if its different key looks like a mistake. In
+doubtful cases, members are kept separate, because comparing the files of two clusters gives false errors.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ def group_members(members: Sequence[ClusterMember], backends: Collection[frozens
         is_copy = any(group[0].key == lone[0].key and _share_store(group, lone) for group in others)
         fitting = (group for group in others if _has_wrong_key(lone[0], group, backends, is_copy=is_copy))
         peers = next(fitting, None)
-        if len(lone) == 1 and peers is not None:  # Another node may have joined this group in the meantime.
+        # Check the size again, because an earlier pass of this loop may have added a node to `lone`.
+        if len(lone) == 1 and peers is not None:
             peers.append(lone[0])
             groups.remove(lone)
     return groups
@@ -52,7 +53,7 @@ def is_certain_group(group: Group) -> bool:
 
 
 def shared_depth(first: Sequence[str], second: Sequence[str]) -> int:
-    """Return how many directories two paths have in common."""
+    """Return how many leading components two paths have in common."""
     pairs = enumerate(zip(first, second, strict=False))
     return next((depth for depth, (own, other) in pairs if own != other), min(len(first), len(second)))
 
@@ -85,7 +86,7 @@ def _affinity(left: ClusterMember, right: ClusterMember) -> tuple[int, ...]:
 
 
 def _belong_together(larger: Group, smaller: Group, backends: Collection[frozenset[str]]) -> bool:
-    """Return whether two groups with the same key are one cluster."""
+    """Return whether two groups of nodes that have the same ``ClusterKey`` are one cluster."""
     projects = {member.project for member in (*larger, *smaller)}
     if len(projects) == 1 and all(projects):
         return _fit_in_project(larger, smaller)
@@ -103,7 +104,9 @@ def _belong_together(larger: Group, smaller: Group, backends: Collection[frozens
 
 
 def _fit_in_project(larger: Group, smaller: Group) -> bool:
-    """Return whether two groups in the same Compose project or directory of hosts are one cluster.
+    """Return whether two groups of nodes are one cluster, given that they are deployed together.
+
+    That means that they are in one Compose project, or in one directory that has a subdirectory for each host.
 
     They are assumed to be, unless their DCS hosts, ports or node identities conflict.
     """
@@ -117,8 +120,8 @@ def _fit_in_project(larger: Group, smaller: Group) -> bool:
 def _are_one_pgpool(first: Group, second: Group) -> bool:
     """Return whether two groups of Pgpool-II files belong to one cluster.
 
-    Each instance has a copy of the same file, so the paths decide, provided that the files share a backend
-    host.
+    The instances of one cluster all have a copy of the same file, so the contents do not identify them. The groups
+    count as one cluster if their files have related paths and share a backend host.
     """
     left, right = first[0], second[0]
     depth = shared_depth(left.directory, right.directory)
@@ -138,7 +141,9 @@ def _is_another_node(member: ClusterMember, peers: Group, *, is_linked: bool) ->
     is_in_series = is_sibling and any(member.series == peer.series for peer in peers)
     is_next = is_in_series and (is_beside or len(peers) > 1)
     if any(own.name == other.name and own.endpoint == other.endpoint for own, other in clashes):
-        # The next file of a numbered series is an unedited copy, not an alternative file for the same node.
+        # The node has the same name and address as a peer, which suggests an alternative file for that peer. But if
+        # it continues a numbered series (db1.yml, db2.yml), it is another node whose file was copied and not
+        # edited.
         return is_next
     if not is_linked and _have_other_stores(peers, [member]):
         return is_in_series and not clashes
@@ -173,8 +178,9 @@ def _are_apart(first: Group, second: Group) -> bool:
 def _are_variants(left: ClusterMember, right: ClusterMember) -> bool:
     """Return whether two files are alternative setups, rather than two nodes of one cluster.
 
-    The signs are a different DCS section, version or scope, and an identical node identity. One sign alone is
-    treated as a mistake. So are several signs in files of one series, such as ``db1.yml`` and ``db2.yml``.
+    There are four signs: a different DCS section, a different PostgreSQL version, a different scope, and the same
+    node name and address. At least two are needed, because one alone is more likely a mistake. Files of one series,
+    such as ``db1.yml`` and ``db2.yml``, are never alternatives if their node names differ.
     """
     if left.series == right.series and left.name != right.name:
         return False
@@ -194,8 +200,8 @@ def _has_wrong_key(
     """Return whether a lone node is meant for the cluster ``peers``, despite a different scope or namespace.
 
     Args:
-        is_copy: Whether the node has the key and the DCS of a third cluster, which suggests that its file was
-            copied from that cluster.
+        is_copy: Whether another group has the same scope, namespace and DCS as the node. That suggests that the
+            node's file was copied from that group.
     """
     key, lone = peers[0].key, [member]
     if member.file.kind != "patroni" or peers[0].file.kind != "patroni" or member.key == key:
@@ -261,7 +267,7 @@ def _are_siblings(group: Group, member: ClusterMember) -> bool:
     """Return whether each node of the group has its own directory, and the member's directory is a sibling."""
     if len({peer.directory for peer in group}) < len(group):
         return False
-    # The user named all these files explicitly.
+    # If the user named each of these files as an argument, treat them as siblings wherever they are.
     if not any(peer.file.listed.root for peer in (*group, member)):
         return True
     depth = min(shared_depth(group[0].directory, peer.directory) for peer in group)

@@ -16,7 +16,7 @@ MANAGER_KINDS: Final = ("patroni", "repmgr", "pgpool")
 """The cluster managers. If a cluster has several, the first in this order is in charge of failover."""
 STORE_KINDS: Final = ("etcd", "consul", "zookeeper")
 PATRONI_FRAGMENT: Final = "patroni fragment"
-"""The kind of each file after the first in a directory that Patroni merges."""
+"""The kind of every file but the first in a directory whose files Patroni merges into one configuration."""
 _YAML_KEYWORDS: Final = (
     "scope: restapi bootstrap: data_dir loop_wait retry_timeout synchronous_ failsafe_mode maximum_lag pause: "
     "trigger-key -urls initial-cluster _join bootstrap_expect bind_addr services: PATRONI_"
@@ -44,11 +44,14 @@ _DYNAMIC_KEYS: Final = re.compile(
     r"|postgresql"
 )
 _COMMON_KEYS: Final = frozenset({"ttl", "retry_timeout", "slots", "pause", "postgresql"})
-"""The dynamic settings whose names other programs use too."""
+"""Patroni's dynamic settings whose names other programs use too, so one alone does not identify a file."""
 _FOREIGN_KEY: Final = re.compile(
     r"(ansible|patroni|postgresql)_\w+|apiVersion|replicaCount|image|tasks|all|system|nodes|timeline|workload|verdict"
 )
-"""A key of Ansible's, Kubernetes's, Helm's or Outlast's own files, which may repeat Patroni's keys."""
+"""Matches a top-level key which shows that a file belongs to Ansible, Kubernetes, Helm or Outlast itself.
+
+Such a file is not Patroni's configuration, even if it also contains Patroni's keys.
+"""
 _ETCD_OPTION: Final = r"(initial.cluster|listen.(client|peer).urls|advertise.client.urls|election.timeout)"
 _CONSUL_OPTION: Final = r"(retry_join|start_join|bootstrap_expect|bind_addr)"
 _PROGRAM: Final = (
@@ -76,7 +79,7 @@ _LINE_PATTERNS: Final = {
         r"|synchronous_(standby_names|commit)|shared_preload_libraries)[ \t]*=",
     ),
 }
-"""A file has a format if, for each of its patterns, one of its lines starts with a match."""
+"""The patterns that identify each format. Every pattern of a format must match the start of a line in the file."""
 _BY_LINES: Final = {
     kind: [re.compile(rf"(?m)^[ \t]*(?:{pattern})") for pattern in patterns]
     for kind, patterns in _LINE_PATTERNS.items()
@@ -88,7 +91,7 @@ _BY_NAME: Final = {
     "postgresql": r"[\w.]+[ \t]*[=']",
     "pg_hba": r"(local|host\w*|include\w*)\s",
 }
-"""For each format, the one line that is enough to recognise a file that has the format's usual name."""
+"""Weaker patterns for a file that has a format's usual name. One matching line then confirms the format."""
 _HBA_RULE: Final = re.compile(
     r"(local|host(ssl|nossl|gssenc|nogssenc)?)([ \t]+\S+){2,4}[ \t]+(trust|reject|md5|password|scram-sha-256|peer"
     r"|ident|cert|gss|ldap|pam|radius)\b"
@@ -114,7 +117,8 @@ def kind_of(path: str, code: str) -> str:
     keys = top_keys(code)
     if kind := _kind_by_keys(name, keys, code):
         return kind
-    # A playbook or a manifest may embed any other file.
+    # Do not search other YAML or JSON line by line, because a playbook or a manifest may embed a file of any
+    # format.
     if re.search(r"\.(ya?ml|json)\b", name) or "apiVersion" in keys:
         return ""
     if re.search(r"(?m)^\[Service\]", code):
@@ -150,7 +154,7 @@ def _kind_by_keys(name: str, keys: set[str], code: str) -> str:
     if any(map(_FOREIGN_KEY.fullmatch, keys)):
         return ""
     if "services" in keys and re.search(r"\b(image|build|extends)[\"']?:", code):
-        # A program that writes a Compose file has these lines too.
+        # A script that generates a Compose file contains these keys too, so also require a YAML name or pure YAML.
         return "compose" if re.search(r"\.ya?ml\b", name) or is_only_yaml(code) else ""
     if keys and re.search(r"compose.*\.ya?ml$", name):
         return "compose"
@@ -199,5 +203,8 @@ def is_unrendered(kind: str, code: str) -> bool:
 
 
 def is_only_yaml(code: str) -> bool:
-    """Return whether a text has nothing but settings at its top level, unlike notes that quote some."""
+    """Return whether a text starts like JSON, or every unindented line is a YAML key or ``---``.
+
+    This tells a configuration file from notes that quote some settings.
+    """
     return code.lstrip().startswith("{") or not re.search(r"(?m)^(?!---|[\w-]+:(\s|$))\S", code)

@@ -1,4 +1,4 @@
-"""Tries the connections between the named hosts: the cluster's ports, and the manager's logins."""
+"""Tests whether the user's hosts can reach each other's ports, and log in as the cluster manager does."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _RESULTS: Final[Mapping[str, Any]] = {"0": "open", "124": "timed out"}
 
 
 def dialled_ports(service: LiveService) -> list[int]:
-    """Return the ports that a service's configuration names on other hosts."""
+    """Return the ports on other hosts to which a service connects, judging by its configuration or its defaults."""
     match service.fact.program:
         case "patroni":
             local = service.patroni_config
@@ -72,7 +72,7 @@ def dialled_ports(service: LiveService) -> list[int]:
 
 
 def _addresses(source: LiveHost, target: LiveHost, listener: ListenerFact) -> list[str]:
-    """Return the addresses of the target at which the source may find a listener."""
+    """Return the IP addresses at which the host ``source`` should try to reach ``listener`` on ``target``."""
     ours = [IPv4Interface(address) for address in source.facts.addresses]
     theirs = [IPv4Address(address) for address in target.facts.own_addresses]
     theirs = [address for address in theirs if all(address != own.ip for own in ours)]
@@ -106,7 +106,10 @@ async def observe_ports(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
 
 
 async def observe_names(source: LiveHost, hosts: Sequence[LiveHost]) -> None:
-    """Record the other hosts' names that the services on ``source`` use, and that resolve to a wrong address."""
+    """Record each name of another host that resolves to a wrong address on ``source``.
+
+    Only names that the configuration of a service on ``source`` uses are checked.
+    """
     text = code_of("\n".join(service.text for service in source.services))
     used = {
         host.network_name: host
@@ -149,7 +152,10 @@ async def observe_logins(source: LiveHost, logins: Sequence[PeerLogin], hosts: S
 def _reachable(
     source: LiveHost, logins: Sequence[PeerLogin], hosts: Sequence[LiveHost], resolved: Mapping[str, str]
 ) -> Iterator[tuple[str, PeerLogin]]:
-    """Yield the logins that are worth trying, each with the name of its host."""
+    """Yield each login to another host in ``hosts``, with that host's name, unless the port is known to be blocked.
+
+    A name that does not resolve, or a remote host that is not in ``hosts``, is recorded in ``source.facts``.
+    """
     owners = {held.partition("/")[0]: host for host in hosts for held in host.facts.addresses}
     blocked = {
         (connection.host, str(connection.port))

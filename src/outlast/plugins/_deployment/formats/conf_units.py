@@ -26,7 +26,7 @@ _QUANTITY: Final = re.compile(
 
 
 def as_boolean(value: object) -> bool | None:
-    """Return a boolean, or None if the value is not one. Any unambiguous prefix of a word counts."""
+    """Parse a boolean as PostgreSQL does, or return None. An unambiguous prefix, such as ``t`` for true, counts."""
     word = str(value).lower()
     if word in ("on", "1") or (word and ("true".startswith(word) or "yes".startswith(word))):
         return True

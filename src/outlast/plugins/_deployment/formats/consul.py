@@ -53,7 +53,7 @@ def _tokens(text: str) -> Iterator[tuple[re.Match[str], int]]:
 
 
 def read_entries(text: str) -> list[ConsulEntry]:
-    """Return the entries, outer ones first. What does not parse is skipped."""
+    """Return the entries in file order, so a block precedes its contents. Text that does not parse is skipped."""
     entries: list[ConsulEntry] = []
     brackets = [_OpenBracket(())]
     key: ConsulEntry | None = None

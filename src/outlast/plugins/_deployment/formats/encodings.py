@@ -26,7 +26,7 @@ class EncodingFlaw(Enum):
     BOM_BEFORE_COMMENT = auto()
     """A byte order mark precedes a comment or an empty line."""
     CR_AFTER_COMMENT = auto()
-    """Lines end in CR alone, and the file has a comment, which then hides the rest."""
+    """Lines end in CR alone, and the file has a ``#``. A program that expects LF reads the rest as one comment."""
     CR = auto()
     CRLF = auto()
     NUL = auto()
@@ -73,12 +73,12 @@ def _is_comment(line: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Resave:
-    """An edit that changes a file's bytes, but not the text that they stand for."""
+    """An edit that changes only how a file is stored, such as its byte order mark or its line ends."""
 
     convert: Callable[[bytes], bytes]
 
     def __call__(self, text: str) -> str:
-        """Return the text as it is."""
+        """Return the text unchanged. The real change is ``convert``, which the caller applies to the file's bytes."""
         return text
 
 

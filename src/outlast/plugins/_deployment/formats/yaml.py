@@ -32,7 +32,7 @@ _FAILURES: Final = (yaml.YAMLError, ValueError, LookupError, AttributeError, Typ
 
 
 class YamlLimitError(ConfigError):
-    """A file is too large for Outlast, although its program may read it."""
+    """Raised when a YAML file exceeds Outlast's limits, although the program that it configures may accept it."""
 
 
 class _FastLoader(yaml.composer.Composer, getattr(yaml, "CSafeLoader", object)):  # type: ignore[misc]
@@ -85,7 +85,10 @@ def read_yaml(source: Source, kind: str) -> YamlFile:
 
 
 def is_malformed(text: str) -> bool:
-    """Return whether libyaml, of which Go's parser is a port, rejects the syntax of a text's first document."""
+    """Return whether libyaml rejects the syntax of a text's first document.
+
+    This predicts what Go programs such as etcd do, because Go's YAML parser is a port of libyaml.
+    """
     if not yaml.__with_libyaml__:
         return False
     try:
@@ -101,7 +104,8 @@ def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetti
     """Return the settings of a document that was merged from several sources. ``data`` becomes the root's value.
 
     Args:
-        origins: Where each entry was written. An entry that is not listed gets the location of its section.
+        origins: The file and line of each entry, by dotted name. An entry that is not listed gets the location of
+            its section.
     """
     settings = FileSettings(replace(root, value=data))
     waiting = [("", data)]

@@ -51,8 +51,8 @@ class AddressBook:
     is the same host as a longer name if ``named`` has exactly one such longer name.
 
     Attributes:
-        stated: All addresses of a host, keyed by each name and address that a ``hosts`` file gives the host.
-        hosts: The name of the stack's host, keyed by each name or address that refers to that host.
+        stated: The entries of the user's ``hosts`` file. Each name or address maps to all addresses of its host.
+        hosts: Maps each name or address of a host to the name that the host has in the deployment.
         named: The hosts or endpoints by which the files refer to the cluster's members.
     """
 
@@ -93,7 +93,7 @@ class AddressBook:
         return matches[0] if matches else host
 
     def full_name(self, machine: str) -> str:
-        """Return a result of ``machine`` with the domain that the files give it, if any."""
+        """Return the fully qualified form of a name that ``machine()`` returned, or that name if no file has one."""
         return self._full_names.get(machine, [machine])[0]
 
     def excludes(self, listening: str, host: str) -> bool:

@@ -19,10 +19,12 @@ from outlast.plugins._deployment.hosts import StackHost
 def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSettings:
     """Return the effective settings, by name. Settings from files that the lab supplies are left out.
 
-    PostgreSQL's names are in lower case. repmgr and Pgpool-II skip a name that is in the wrong case. If an
-    ``include`` names a file that is missing, the earlier settings and all absent settings are marked as
-    uncertain. If the file is not assigned to a host, the same applies to ``include_if_exists`` and
-    ``include_dir``.
+    PostgreSQL's names are converted to lower case. Names for repmgr and Pgpool-II keep their case, because those
+    programs skip a name in the wrong case.
+
+    If an ``include`` names a missing file, that file could set anything. The settings before it, and all settings
+    that are absent, are then marked as uncertain. If ``host`` has no name, the files are not assigned to a real
+    host, and the same applies to ``include_if_exists`` and ``include_dir``.
 
     Args:
         kind: ``postgresql``, ``repmgr`` or ``pgpool``.
@@ -86,7 +88,7 @@ def pgpool_syntax_errors(host: StackHost, main: str) -> Iterator[tuple[FileSetti
 
 
 def settings_from(values: Mapping[str, str], kind: str, file: str, host: str = "") -> FileSettings:
-    """Wrap plain values as ``FileSettings`` without line numbers, for example the settings that a lab runs with."""
+    """Wrap plain values, such as the settings that a lab runs with, as ``FileSettings`` without line numbers."""
     entries = {name: FileSetting(kind, file, None, (name,), value) for name, value in values.items()}
     return FileSettings(FileSetting(kind, file), entries, host=host)
 

@@ -99,7 +99,7 @@ class TrackedScript:
 
     Attributes:
         owner: The instance or sync group that has the line.
-        script: None if no script has that name.
+        script: The ``vrrp_script`` that the line names, or None if there is none of that name.
         is_defined_late: Whether the script is defined after this line, so that keepalived does not find it.
         weight: The weight on this line, or else the weight in the script's definition.
     """
@@ -137,7 +137,7 @@ class VrrpInstance:
 
     @cached_property
     def virtual_addresses(self) -> list[FileSetting]:
-        """The addresses that the instance announces, each with its prefix if it has one."""
+        """The instance's virtual IP addresses, each with its prefix length (such as ``/24``) if it has one."""
         lines = self.statement.inside("virtual_ipaddress")
         return [_setting(line, line.keyword) for line in lines if _is_address(line.keyword)]
 
@@ -231,7 +231,7 @@ class VrrpInstance:
 
     @property
     def may_track_a_service(self) -> bool:
-        """Whether the instance or its sync group may track a script, process or file that releases the address.
+        """Whether the instance or its sync group tracks a script, process or file, whose failure may move the address.
 
         This is also True if a relevant block could not be parsed completely.
         """

@@ -26,7 +26,7 @@ class AddressFlaw(Enum):
     NOT_LISTENING = auto()
     """The address belongs to this node, but the server does not listen on it."""
     OTHER_HOST = auto()
-    """The server listens on another address, which address translation may explain."""
+    """The server listens on a different IP address than the advertised one. That may be correct behind NAT."""
     OTHER_PORT = auto()
 
 
@@ -34,10 +34,12 @@ class PatroniAddress:
     """The settings ``listen`` and ``connect_address`` of PostgreSQL or of the REST API.
 
     Attributes:
-        listen_hosts, written_host: The listening and advertised hosts as written in the file. All other host
-            attributes are normalised by ``AddressBook.machine``.
+        listen_hosts: The host part of ``listen``, as written in the file.
+        written_host: The host part of ``connect_address``, or of ``listen`` if there is none, as written in the
+            file. The other host attributes are normalised by ``AddressBook.machine``.
         peer_hosts: The hosts that the other nodes advertise.
-        own_host: The node's address, judging by its other settings, or "".
+        own_host: The node's real address, inferred from ``listen`` or ``restapi.connect_address``, or "" if
+            unknown.
         twin: Another node's ``connect_address`` that has the same text, or None.
     """
 
@@ -92,8 +94,8 @@ class PatroniAddress:
     def host(self) -> str:
         """The node's host, or "" if it is not known.
 
-        If the advertised address has a flaw, this is the likely intended host, so that other files are
-        compared with that.
+        This is normally the advertised host. If that looks like a mistake, this is the host that the user probably
+        meant, so that other files are not compared with the mistaken value.
         """
         if not self.connect.is_certain:
             return ""

@@ -19,9 +19,9 @@ from outlast.plugins._deployment.services import HostService
 _KINDS: Final = {"repmgrd": "repmgr", "postgres": "postgresql"}
 """The name of each program's file format, for the programs whose format has a different name."""
 _RUN_BY_A_SHELL: Final = ("postgresql", "repmgr", "pgpool", "haproxy", "script")
-"""The formats whose commands run through system() or execvp().
+"""The file formats whose commands are started with system() or execvp().
 
-Both fall back to sh if the kernel cannot run a file.
+Both functions fall back to sh if the kernel cannot execute a file, such as a script without a ``#!`` line.
 """
 
 
@@ -39,9 +39,9 @@ class ScriptCall:
     """A command that names a program by its path.
 
     Attributes:
-        at: The command's line. Its value is the path.
+        at: The file and line of the command. ``at.text`` is the program's path.
         is_wrapped: Whether the path is an argument of an interpreter, ``env`` or the like.
-        has_shell: Whether sh runs the file if the kernel cannot.
+        has_shell: Whether sh runs the file if the kernel cannot execute it, as when it lacks a ``#!`` line.
     """
 
     at: FileSetting
@@ -59,13 +59,15 @@ def program_files(services: Sequence[HostService], server_lines: Iterable[FileSe
     """Return the user's files that some services read, once for each host.
 
     Args:
-        server_lines: The settings from PostgreSQL's files, which identify those files.
+        server_lines: The settings that were read from PostgreSQL's configuration and pg_hba files. They are used
+            only to learn which files those are.
     """
     kinds = {line.file: line.kind for line in server_lines if line.kind in ("postgresql", "pg_hba")}
     for service in services:
         for origin, kind in _origins(service):
             kinds.setdefault(origin, kind)
-    kinds.pop("", None)  # Files that the lab supplies have an empty origin.
+    # Drop the files that Outlast generated. They have no origin (a path on this machine).
+    kinds.pop("", None)
     hosts = {id(service.host): service.host for service in services}
     return [
         ProgramFile(kinds[file.origin], host, file)
@@ -76,10 +78,10 @@ def program_files(services: Sequence[HostService], server_lines: Iterable[FileSe
 
 
 def _origins(service: HostService) -> Iterator[tuple[str, str]]:
-    """Yield the origin and the format of each file that a service reads. A file may be yielded more than once."""
+    """Yield the path on this machine and the format of each file that a service reads, possibly with repeats."""
     host, kind = service.host, _KINDS.get(service.program, service.program)
     for origin in map(host.origin_of, service.unit.paths):
-        # The lab also derives units from Compose files, which are not unit files.
+        # Check the suffix, because a unit may have been generated from a Compose file, which is not a unit file.
         if origin.endswith((".service", ".conf")):
             yield origin, "unit"
     for path in service.unit.all("EnvironmentFile"):
@@ -110,7 +112,10 @@ def _format_for_etcd(source: Source) -> str:
 
 
 def script_calls(services: Sequence[HostService], files: Iterable[ProgramFile]) -> list[ScriptCall]:
-    """Return the commands in some files that name a path, and those in the scripts that they run."""
+    """Return the commands in ``files`` that call a program by its absolute path.
+
+    The commands of keepalived's services are included. Called scripts are searched too, recursively.
+    """
     calls = [call for file in files for call in _calls_in(file)]
     for service in services:
         if service.program == "keepalived":

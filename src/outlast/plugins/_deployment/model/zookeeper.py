@@ -53,7 +53,7 @@ class ZooKeeperServer:
 
 
 def server_in(source: Source) -> ZooKeeperServer:
-    """Return the server that a zoo.cfg describes by itself."""
+    """Return the server that a zoo.cfg describes, without reading its ``dynamicConfigFile``."""
     return ZooKeeperServer(FileSettings(FileSetting("zookeeper", source.file, 1), read_properties(source)))
 
 

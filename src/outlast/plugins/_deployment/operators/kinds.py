@@ -1,4 +1,4 @@
-"""The resources that the review reads."""
+"""The kinds of Kubernetes resource that the review reads."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _COMPANIONS: Final = ("Pooler", "ScheduledBackup", "ObjectStore", "OperatorConfi
 
 
 def is_reviewed(resource: ManifestResource) -> bool:
-    """Return whether a resource is a cluster, or belongs to one."""
+    """Return whether the review reads a Kubernetes resource.
+
+    It reads PostgreSQL clusters, related resources such as poolers and backups, and the operator's configuration.
+    """
     if resource.kind == "ConfigMap":
         return any(resource.get("data", key) is not None for key in ZALANDO_OPTIONS)
     is_companion = resource.group in GROUPS and resource.kind in _COMPANIONS
@@ -35,7 +38,7 @@ def is_reviewed(resource: ManifestResource) -> bool:
 
 
 def may_be_template(text: str) -> bool:
-    """Return whether a text has a mark of Go, Jinja, ERB, Terraform, ytt, makejinja or envsubst."""
+    """Return whether a text looks like a template for Go, Jinja, ERB, Terraform, ytt, makejinja or envsubst."""
     return re.search(r"\{\{|\{%|<%|%\{|#@|#%|\[\[|<<[ \t]*\w|\$[({]", text) is not None
 
 

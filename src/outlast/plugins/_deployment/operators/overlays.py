@@ -27,7 +27,10 @@ from outlast.plugins._deployment.operators.resource import ResourceChange, Unkno
 
 KUSTOMIZATION_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 DEPLOYER_WORDS: Final = ("kustomize.toolkit.fluxcd.io", "argoproj.io")
-"""The API groups of Flux and Argo CD. Only kustomization files and files with one of these can define overlays."""
+"""The API groups of Flux and Argo CD.
+
+Apart from kustomization files, only a file that mentions one of these groups can define an overlay.
+"""
 
 
 @dataclass(eq=False)
@@ -35,7 +38,7 @@ class _Overlay:
     """A kustomization.
 
     Attributes:
-        directory: The absolute path to which its own paths are relative.
+        directory: The absolute path of the directory against which the kustomization's relative paths are resolved.
         contents: The absolute paths of the files and directories that it deploys, or None if they are not known.
     """
 
@@ -75,7 +78,7 @@ class OverlayGraph:
         self._listing: dict[Path, list[_Overlay]] = defaultdict(list)
         for source in sources:
             self._add(source)
-        # The list grows during the loop, as components outside the user's arguments are found.
+        # The list grows during the loop, because _link loads Kustomize components that are not among `sources`.
         for overlay in self._overlays:
             self._link(overlay)
         self._patch_files = {
@@ -110,7 +113,10 @@ class OverlayGraph:
         return changes
 
     def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
-        """Return whether one of ``overlays`` may use a component. A component with no known user may apply to any."""
+        """Return whether one of ``overlays`` may include a Kustomize component.
+
+        If no overlay is known to include the component, any of them is assumed to.
+        """
         users = [component]
         for user in users:  # The list grows during the loop.
             users += [outer for outer in user.users if user.is_component and outer not in users]
@@ -188,7 +194,7 @@ class OverlayGraph:
 
 
 def _deployers(file: str, spec: Any, directory: Path) -> Iterator[_Overlay]:
-    """Yield the overlays in the spec of a Kustomization of Flux, or of an Application or an ApplicationSet."""
+    """Yield the overlays in the spec of a Flux Kustomization, or of an Argo CD Application or ApplicationSet."""
     if not isinstance(spec, dict):
         return
     if "sourceRef" in spec:

@@ -45,8 +45,8 @@ class OverlayPatch:
 def _may_match(pattern: str, value: str) -> bool:
     """Return whether a regular expression may match a value.
 
-    Only plain alternatives are evaluated. Any other pattern is assumed to match, because it could take very
-    long to run.
+    Only a literal name, or a list of names such as ``a|b``, is compared. Any other pattern is assumed to match,
+    because running it could take very long.
     """
     return (
         not re.fullmatch(r"[\w|()-]+|[\w.-]+", pattern)
@@ -56,7 +56,11 @@ def _may_match(pattern: str, value: str) -> bool:
 
 
 def patches_of(section: Mapping[str, Any], read: TextReader) -> Iterator[OverlayPatch]:
-    """Yield the changes of a Kustomization, whether it is Kustomize's, Flux's, or a part of an Application."""
+    """Yield the changes that a kustomization may make.
+
+    ``section`` is a kustomization.yaml, the spec of a Flux Kustomization, or the ``kustomize`` section of an Argo
+    CD Application.
+    """
     for key in ("patches", "patchesJson6902", "patchesStrategicMerge"):
         for entry in listed(section.get(key)):
             yield from _patch(entry, read)
@@ -148,7 +152,10 @@ def _up_to_placeholder(keys: list[str]) -> KeyPath:
 
 
 def _merged_paths(patch: Any, path: KeyPath = ()) -> Iterator[KeyPath]:
-    """Yield what a strategic merge patch changes. In a custom resource, it replaces a list as a whole."""
+    """Yield the key paths that a strategic merge patch changes.
+
+    A list counts as one value, because such a patch replaces the whole list in a custom resource.
+    """
     if not isinstance(patch, dict) or not patch or any(key.startswith("$") for key in patch):
         yield path
         return
@@ -179,8 +186,8 @@ def _field_path(field: str) -> KeyPath:
 def _transformers(documents: list[Any] | None, read: TextReader) -> Iterator[OverlayPatch]:
     """Yield the changes of Kustomize's transformers.
 
-    The label and image transformers are harmless. Any unrecognised transformer is assumed to change
-    everything.
+    The label and image transformers are treated as changing nothing. An unrecognised transformer is assumed to
+    change everything.
     """
     if documents is None:
         yield OverlayPatch({}, EVERYTHING)

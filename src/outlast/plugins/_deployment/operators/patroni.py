@@ -1,4 +1,4 @@
-"""What the operators that run Patroni have in common."""
+"""The base class for clusters whose Kubernetes operator runs Patroni."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ class PatroniOperatedCluster(OperatedCluster):
     """A cluster whose pods run Patroni, with Kubernetes as its DCS."""
 
     DYNAMIC: ClassVar[Path]
-    """The section with Patroni's dynamic settings."""
+    """The key path of the section that holds Patroni's dynamic settings in the operator's resource."""
     TIMING: ClassVar[dict[str, Path]]
     """The paths of ``ttl``, ``loop_wait`` and ``retry_timeout`` in the resource."""
 
     @property
     @abstractmethod
     def failsafe_mode(self) -> FileSetting:
-        """The setting that decides whether the primary outlasts an outage of the API server."""
+        """The setting that decides whether the primary keeps its role while the Kubernetes API server is down."""
 
     def dynamic(self, *path: str) -> FileSetting:
         """Return one of Patroni's dynamic settings."""
@@ -40,8 +40,8 @@ class PatroniOperatedCluster(OperatedCluster):
     def synchronous(self) -> SynchronousCommits:
         """The synchronous replication settings.
 
-        Patroni lowers the count to the number of available standbys. In strict mode, it still requires one
-        standby.
+        At most one standby is reported as required, whatever ``synchronous_node_count`` says. Patroni lowers that
+        count to the number of available standbys, although in strict mode never below one.
         """
         mode = self.dynamic("synchronous_mode")
         if not parse_bool(mode.value) and mode.word != "quorum":

@@ -43,12 +43,15 @@ _ROLLOUTS: Final = {
     "pgpool": "Then restart Pgpool-II.",
     "unit": "Then run systemctl daemon-reload.",
 }
-"""The step that applies a correction, by a prefix of the setting's ``FORMAT KEY``. The first match is used."""
+"""What the user must do for a corrected setting to take effect.
+
+Each key is matched against the start of "FORMAT KEY", such as "patroni bootstrap.dcs.ttl". The first match is used.
+"""
 
 
 def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
     """Return what is wrong or risky in the user's files, each with its fix if it has one."""
-    # Skip the problems without a file, which concern only what a lab would supply.
+    # Skip a problem that has no file. It is about a file that Outlast generates for a lab, not one of the user's.
     problems = [
         (check.rule, problem)
         for check in all_checks()
@@ -93,7 +96,7 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
 
 
 def _rollout(rule: ReviewRule, at: FileSetting) -> list[str]:
-    """Return the steps with which a correction takes effect."""
+    """Return the sentences that tell the user how to make a correction take effect, such as by a reload."""
     usual = next((text for start, text in _ROLLOUTS.items() if f"{at.kind} {at.key}".startswith(start)), "")
     step = usual if rule.rollout is None else rule.rollout
     if not rule.needs_restart:

@@ -1,4 +1,4 @@
-"""Writes the ``hosts`` file of collected hosts."""
+"""Builds the ``hosts`` file in which ``outlast collect`` records the names and addresses of the user's hosts."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _HOST_NAME: Final = re.compile(
 
 
 async def hosts_file(hosts: Sequence[CollectedHost]) -> str:
-    """Return the text of the ``hosts`` file: the hosts' addresses, and the names in their files. Raises HostError."""
+    """Return the text of the ``hosts`` file. Raises HostError.
+
+    It lists the hosts' own addresses, and the other names and addresses that their configuration files use.
+    """
     text = "\n".join(uncommented(text) for host in hosts for text in host.files.values())
     used = set(re.findall(NAME, text))
     names = await _names(hosts, text)

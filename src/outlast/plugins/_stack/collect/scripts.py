@@ -50,7 +50,8 @@ done
 """
 )
 READ: Final = _FUNCTIONS + 'for path; do copy "$path"; done'
-# A lab has the distribution's own commands, so those are not copied.
+# Copies the scripts and programs at the given paths. Commands that come with the Linux distribution are skipped,
+# because a lab already has them.
 READ_SCRIPTS: Final = (
     _FUNCTIONS
     + r"""

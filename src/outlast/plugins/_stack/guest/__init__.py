@@ -1,1 +1,1 @@
-"""The programs that run on a sealed host. They start at every boot, so they keep their imports small."""
+"""The programs that run inside a sandboxed lab host. They start at every boot, so they import few modules."""

@@ -1,8 +1,8 @@
 """A small stand-in for systemd: starts, stops and restarts services according to their unit files.
 
-Real systemd needs a writable cgroup and several user IDs, and the existing replacements switch users with setuid. A
-sandbox that an unprivileged user creates has neither. ``unit_differences.py`` reports the directives that this manager
-ignores.
+Real systemd needs a writable cgroup and several user IDs. Existing replacements for systemd also need several user
+IDs, because they switch users with setuid. A sandbox that an unprivileged user creates provides neither a cgroup
+nor those IDs. ``unit_differences.py`` reports the directives that this manager ignores.
 """
 
 from __future__ import annotations
@@ -348,14 +348,15 @@ class ServiceManager:
         return names
 
     def failed(self) -> list[str]:
-        """Return the services that have crashed, as opposed to those that were stopped."""
+        """Return the services in the state ``failed``. A service that was stopped on request is not among them."""
         return [name for name, service in self._services.items() if service.state == "failed"]
 
     async def start_enabled(self, without: Collection[str]) -> None:
         """Start the enabled services, except the units in `without`.
 
-        A shutdown is cancelled first, unless the host is rebooting or halting. One-shot jobs run again only after such
-        a shutdown.
+        If ``shut_down`` was called earlier, that shutdown is cancelled first, unless the host is rebooting or
+        halting. One-shot services that have already run are skipped, except after a shutdown that is cancelled in
+        this way.
         """
         done = [
             name

@@ -36,7 +36,8 @@ _WITHOUT_FORMAT: Final = ("setup", "variables")
 class LooseFile:
     """A configuration file whose host and path are not known yet.
 
-    `kind` is the file's format. It is "" for a file that is placed only where another file refers to it.
+    `kind` is the file's format, or "" for any other file, such as a script. Such a file is normally put on a host
+    only if another file refers to it.
     """
 
     file: HostFile
@@ -44,9 +45,12 @@ class LooseFile:
     variables: LooseFile | None = None
     """The unit or environment file whose ``PATRONI_*`` variables override this file's settings."""
     may_matter: bool = False
-    """Whether this file can change a failover even if no other file refers to it."""
+    """Whether the file was recognised as cluster configuration or a setup script.
+
+    If so, leaving it out of the lab may change the outcome of a failover.
+    """
     fragments: tuple[LooseFile, ...] = ()
-    """The remaining files of a configuration directory that Patroni merges, in order. Set only on the first file."""
+    """If this is the first file of a directory that Patroni merges into one configuration, the others in order."""
 
     @property
     def path(self) -> Path:
@@ -65,12 +69,18 @@ class LooseFile:
 
     @cached_property
     def yaml(self) -> Any:
-        """The file's content, parsed as YAML. For a patroni.yml, its variables are applied. Raises ConfigError."""
+        """The file's content, parsed as YAML. Raises ConfigError.
+
+        For a patroni.yml, the result includes the files merged with it and the ``PATRONI_*`` variables.
+        """
         return self.patroni.document if self.kind == "patroni" else read_yaml(self.decoded, self.kind).data
 
     @cached_property
     def patroni(self) -> PatroniLocalConfig:
-        """The configuration in a patroni.yml, its fragments and its variables. Raises ConfigError."""
+        """The configuration from this patroni.yml, the files merged with it, and the ``PATRONI_*`` variables.
+
+        Raises ConfigError.
+        """
         variables = self.variables.patroni_variables if self.variables else {}
         sources = [part.decoded for part in (self, *self.fragments)]
         return PatroniLocalConfig(read_local_settings(sources, variable_settings(variables)))
@@ -124,7 +134,8 @@ class LooseFile:
     def rewritten(self, text: str) -> LooseFile:
         """Return a copy of this file with new text.
 
-        Keep the line numbers in `text`, because messages cite the original.
+        Each line of `text` must stay at its original line number, because messages cite the lines of the user's
+        file.
         """
         original = self.file.content if self.file.original is None else self.file.original
         return LooseFile(
@@ -132,7 +143,7 @@ class LooseFile:
         )
 
     def refusal(self, reason: str, hint: str = TRANSLATE) -> ConfigError:
-        """Return the error that says that this file cannot run as written."""
+        """Return a ConfigError which reports that a lab cannot use this file unchanged, and why."""
         return PlacementLimitError(reason, file=self.file.origin, hint=hint)
 
 
@@ -142,14 +153,17 @@ def _drop_in(text: str) -> Unit:
 
 
 def _created_beside(files: Sequence[LooseFile]) -> dict[str, bytes]:
-    """Return the new files that a fix adds below the common directory of `files`, with their content, by path."""
+    """Return the content, by path, of each file that a fix under test creates in the directory tree of `files`."""
     top = os.path.commonpath([file.path.resolve().parent for file in files])
     created = created_files(ACTIVE_SNAPSHOT.get())
     return {path: content for path, content in created.items() if Path(path).is_relative_to(top)}
 
 
 def gather(stack: Stack, cluster: LooseCluster, *, for_review: bool = False) -> list[LooseFile]:
-    """Return a cluster's files, sorted by path, and record those that cannot be read. Raises ConfigError."""
+    """Read a cluster's files, and return them sorted by path. Raises ConfigError.
+
+    Files that cannot be read are recorded in ``stack.unreadable``. Files that a fix under test creates come last.
+    """
     stack.unreadable |= {file.path: file.problem for file in cluster.unreadable}
     files, size = [], 0
     for found in sorted(cluster.files, key=lambda file: file.real_path):

@@ -1,4 +1,7 @@
-"""Reads hosts and ports from loose HAProxy files, and recognises the files that are parts of a split configuration."""
+"""Reads hosts and ports from HAProxy files that are not yet assigned to hosts.
+
+It also recognises the files that are parts of one configuration, such as those in conf.d.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ _PART: Final = "haproxy part"
 
 
 def mark_parts(site: LooseSite) -> None:
-    """Mark the files in a directory such as conf.d as parts, so that each is not taken for a separate HAProxy."""
+    """Mark the files in a directory such as conf.d as parts of the main HAProxy file beside that directory.
+
+    Otherwise each would be taken for the configuration of a separate HAProxy.
+    """
     directories = {file.path.absolute().parent for file in site.of("haproxy")}
     for file in site.of("haproxy"):
         parent = file.path.absolute().parent
@@ -47,7 +53,10 @@ def ports_of(site: LooseSite, main: LooseFile) -> list[BoundPort]:
 
 
 def server_lists(site: LooseSite) -> Iterator[list[Server]]:
-    """Yield the servers of each backend, except those of other services and other clusters."""
+    """Yield the list of servers of each HAProxy backend.
+
+    Backends for other PostgreSQL clusters are skipped, as are servers on the well-known ports of other services.
+    """
     names = site.stack.names
     addresses = AddressBook({name: [address] for name, address in names.items()}, {}, list(names))
     cluster = ClusterEndpoints(list(_nodes(site, addresses)), (), addresses)

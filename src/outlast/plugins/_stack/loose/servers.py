@@ -1,4 +1,4 @@
-"""Places the PostgreSQL servers of repmgr and Pgpool-II, and supplies the files that they lack."""
+"""Adds a lab host for each PostgreSQL server of a repmgr or Pgpool-II cluster, and generates its missing files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.plugins.postgres.importers.conf_file import version_in
 
 
 def place_repmgr(site: LooseSite) -> None:
-    """Add repmgr's nodes. The lowest node_id starts as the primary."""
+    """Add a lab host for each repmgr node. The node with the lowest node_id starts as the primary."""
     files = sorted(site.of("repmgr"), key=_node_id)
     first = files[0]
     nodes = [
@@ -85,7 +85,10 @@ def place_backends(site: LooseSite) -> None:
 
 
 def _version(site: LooseSite) -> str:
-    """Return the major version in the files' paths, or else the newest one that the distribution has installed."""
+    """Return the major version of PostgreSQL that a path in the user's files mentions.
+
+    If there is none, return the newest version in /usr/lib/postgresql, or "15" if none is installed there.
+    """
     paths = [
         path
         for file in site.of("repmgr", "pgpool", "postgresql", "unit", "")
@@ -96,7 +99,10 @@ def _version(site: LooseSite) -> str:
 
 
 class _ServerSetup:
-    """Gives a host PostgreSQL's configuration files and unit. `file` is the configuration of repmgr or Pgpool-II."""
+    """Puts PostgreSQL's configuration files and systemd unit on a lab host.
+
+    `file` is the repmgr.conf or pgpool.conf that describes the server.
+    """
 
     def __init__(self, site: LooseSite, host: StackHost, file: LooseFile, data: str, port: str) -> None:
         self.site, self.host, self.file, self.port = site, host, file, port
@@ -143,7 +149,8 @@ class _ServerSetup:
             )
         if own := site.pick(host, [file for file in site.files if file.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
-        # Include the real configuration from the data directory, so that a script's plain "pg_ctl -D" works too.
+        # Put a postgresql.conf into the data directory that includes the real one, so that a script's plain "pg_ctl
+        # -D" works too.
         else:
             pointer = (
                 f"hba_file = '{self.directory}/pg_hba.conf'\ninclude '{self.directory}/postgresql.conf'\n"

@@ -1,4 +1,4 @@
-"""Generates the steps that apply a fix to a running Patroni cluster.
+"""Generates the shell commands ("steps") with which the user applies a fix to a running Patroni cluster.
 
 Each step finds the nodes' current roles itself, and skips work that is already done.
 """
@@ -98,7 +98,7 @@ class PatroniRollout:
         self._loop_wait_s = old_dynamic.timing["loop_wait"]
 
     def preparation(self) -> list[str]:
-        """Return the steps that come before any setting changes."""
+        """Return the steps to run before any setting is changed, such as health and version checks."""
         if not (self._dynamic or self._edits or self._restarts_servers()):
             return []
         is_risky = sync_of(self._before) != sync_of(self._after) or any(map(self._restart_files, self._nodes))
@@ -199,8 +199,8 @@ class PatroniRollout:
     def _manual_steps(self) -> list[str]:
         """Return a step that asks the user to edit by hand any list setting that contains a password.
 
-        patronictl can only replace a whole list. The command would show the password, or overwrite it with the
-        placeholder from the copied files.
+        patronictl can only replace a whole list. A generated command would therefore either show the password, or
+        overwrite it with the substitute that ``outlast collect`` wrote into the copied files.
         """
         keys = ", ".join(".".join(path) for path, value in self._dynamic.items() if _lists_secret(value))
         if not keys:

@@ -1,4 +1,4 @@
-"""Generates the steps that edit PostgreSQL's configuration files and check that new values are in effect."""
+"""Generates the shell commands ("steps") that edit PostgreSQL's configuration and check that it is in effect."""
 
 from __future__ import annotations
 
@@ -139,7 +139,10 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
 
 
 def parameter_steps(parameters: Mapping[str, Mapping[str, object]]) -> list[str]:
-    """Return the steps that check that each host's `parameters` are in effect, and run sync if fsync was turned on."""
+    """Return the steps that check that each host's `parameters` are in effect.
+
+    If the parameters turn fsync on, the steps also run the ``sync`` command, to flush earlier writes to disk.
+    """
     commands = {
         host: [
             _LOAD,

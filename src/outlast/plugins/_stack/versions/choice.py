@@ -1,4 +1,8 @@
-"""Chooses the build of each program for a lab: the one that ``--bin`` names, the user's version, or the machine's."""
+"""Chooses which build of each program a lab runs.
+
+A build that ``--bin`` names comes first. Otherwise the version on the user's hosts is preferred, and the fallback
+is what this machine has.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +95,7 @@ def _fetch_hint(version: str) -> str:
 
 
 class LabPrograms:
-    """Chooses the builds of the programs that a stack runs on this machine. The methods raise UnavailableError."""
+    """Chooses the builds with which a lab runs the user's deployment. The methods raise UnavailableError."""
 
     def __init__(self, spec: ClusterSpec, stack: Stack, postgres: PostgresInstall) -> None:
         self.spec, self.stack, self.postgres = spec, stack, postgres
@@ -116,7 +120,10 @@ class LabPrograms:
         }
 
     def prepared(self) -> ClusterSpec:
-        """Return the spec with the lab's versions, their lab differences, and the effective synchronous mode."""
+        """Return the spec, updated with the program versions that the lab runs and its effective synchronous mode.
+
+        The ways in which these builds make the lab differ from the user's hosts are added to ``differences``.
+        """
         nodes = running(self.stack, "patroni")
         section: dict[str, JsonValue] = {**STACK.of(self.spec), "versions": {**self._versions()}}
         return replace(
@@ -138,7 +145,7 @@ class LabPrograms:
         }
 
     def fit(self) -> list[LabDifference]:
-        """Adapt the stack's files to the chosen builds, and return how the lab differs from the user's hosts."""
+        """Adapt the deployment's files to the chosen builds, and return how the lab differs from the user's hosts."""
         found = list(substitute_features(self.stack, self.postgres))
         for service in running(self.stack, *_LABELS):
             found += self._mismatches(service)
@@ -150,7 +157,11 @@ class LabPrograms:
         return installed_patroni(_wanted_patroni(host), needs_raft=self._needs_raft) or bundled_patroni()
 
     def _etcd(self, host: StackHost) -> Path | None:
-        """Return the etcd to run: the one from ``--bin``, or else preferably the user's version or minor series."""
+        """Return the etcd binary to run, or None if this machine has none.
+
+        The one from ``--bin`` comes first. Next is a build of the user's exact version, then one of the same minor
+        series, and then any.
+        """
         if own := own_program(self.spec, "etcd"):
             if not _version_of(own):
                 raise UnavailableError(f"bin.etcd: {own} --version did not print a version")

@@ -1,4 +1,4 @@
-"""Adapts the failures that an assessment lists for a deployment, so that they can run on an attached cluster."""
+"""Adapts the failure drills that an assessment generates for a lab, so that they can run on an attached cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _HOST_PARAMETERS: Final = ("to", "peers")
 
 
 def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
-    """Return a failure in which the steps that only a lab supports are replaced.
+    """Return a copy of ``failure`` for an attached cluster, replacing the drill steps that work only in a lab.
 
     Args:
         names: Maps each host of the deployment to its name in the attached cluster.
@@ -29,13 +29,13 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
             drill = replace(drill, name=f"{name}-power-off", title=drill.title.replace(host, name, 1))
             break
     if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
-        # An attached partition cannot select peers. Cutting all of them is equivalent here, because the standby
-        # replicates from only one node.
+        # On an attached cluster, a partition cannot be limited to chosen peers. Cutting replication to all peers is
+        # equivalent here, because the standby replicates from only one node.
         cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
         drill = replace(drill, timeline=cuts)
     if any(entry.action == "failover" for entry in drill.timeline):
-        # Replace forced failovers, which an attached cluster never allows, with two switchovers. A manager switches
-        # over only to its synchronous standby.
+        # Replace forced failovers, which an attached cluster never allows, with two switchovers. The title names
+        # the synchronous standby because a manager in synchronous mode switches over only to that standby.
         moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
         checks = {**drill.checks, "leader_changes": len(moves)}
         title = "Two planned switchovers to the synchronous standby"
@@ -44,11 +44,15 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
 
 
 def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, primary: str) -> DrillSpec:
-    """Return a drill that uses the attached cluster's node names, with the first and the current primary swapped.
+    """Return a drill whose targets are the attached cluster's node names.
+
+    The drill was planned when ``first_primary`` was the primary, but ``primary`` has that role now. The two names
+    are therefore swapped in each step that chose its host by role.
 
     Args:
         names: Maps each host of the deployment to its name in the attached cluster.
-        first_primary: The attached name of the host that was the primary when the failures were listed.
+        first_primary: The node that was the primary when the drill was planned, by its name in the attached
+            cluster.
     """
     swapped = {first_primary: primary, primary: first_primary}
 
@@ -66,7 +70,11 @@ def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, prima
 
 
 def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str, str]) -> bool:
-    """Return whether a step names its host for the services that run there, and not for its role."""
+    """Return whether a drill step must stay on the host that it names, even if the primary has moved.
+
+    That is so if the step targets a program other than the cluster manager, or if the drill is that host's
+    power-off drill.
+    """
     host = str(entry.on)
     is_service = entry.params.get("process", MANAGER) != MANAGER
     return is_service or drill.name == f"{names.get(host, host)}-power-off"

@@ -1,4 +1,4 @@
-"""Finds a cluster's earlier in-place assessments, in order to resume the last one or to compare results with it."""
+"""Finds the earlier results of ``outlast assess --in-place`` for a cluster, to resume or compare with them."""
 
 from __future__ import annotations
 
@@ -40,7 +40,8 @@ def earlier_assessments(attached: AttachedSpec) -> list[EarlierAssessment]:
     """Return a cluster's assessments that have tested something, the latest first."""
     found = []
     for folder in reversed(run_folders()):
-        with contextlib.suppress(OSError, ValueError, LookupError, HistoryError):  # another kind of run
+        # Skip a directory that does not hold a readable in-place assessment.
+        with contextlib.suppress(OSError, ValueError, LookupError, HistoryError):
             noted = json.loads((folder / _FILE).read_text())
             if noted["cluster"] == _identity(attached) and (assessment := load_assessment(folder)).tested:
                 found.append(EarlierAssessment(assessment, noted["configuration"]))
@@ -53,7 +54,10 @@ def _identity(attached: AttachedSpec) -> list[str]:
 
 
 def to_resume(earlier: Sequence[EarlierAssessment], request: PlaceRequest) -> EarlierAssessment:
-    """Return the last assessment of the same failures. Raises ConfigError if there is none, or its RTO differs."""
+    """Return the latest assessment that selected the same failures as ``request``.
+
+    Raises ConfigError if there is none, or if it had a different ``--rto``.
+    """
     last = next((stored for stored in earlier if stored.assessment.only == request.only), None)
     if last is None:
         raise ConfigError("this cluster has no such assessment to go on with", key="--resume", hint="omit it")
@@ -67,7 +71,10 @@ def to_resume(earlier: Sequence[EarlierAssessment], request: PlaceRequest) -> Ea
 
 
 def judged_runs(assessment: Assessment) -> dict[str, RunEnd]:
-    """Return the run of each failure that has a verdict and is still stored, by the failure's name."""
+    """Return the outcome of each tested failure's run, by the failure's name.
+
+    A run is left out if it is no longer stored, or if its verdict is neither pass nor fail.
+    """
     ends = {}
     for failure in assessment.tested:
         with contextlib.suppress(HistoryError, OSError):
@@ -78,9 +85,10 @@ def judged_runs(assessment: Assessment) -> dict[str, RunEnd]:
 
 
 def before_change(earlier: Sequence[EarlierAssessment], digest: str) -> tuple[str, tuple[TestedFailure, ...]]:
-    """Return the directory of the last assessment of a different configuration, and that configuration's results.
+    """Return the results from before the configuration last changed. ``digest`` identifies the current one.
 
-    The results are the latest for each failure, across all assessments of that configuration.
+    The first value is the directory of the latest assessment with a different digest, or "" if there is none. The
+    second has the latest result of each failure, from all assessments that share that earlier digest.
     """
     last = next((stored for stored in earlier if stored.digest != digest), None)
     if last is None:

@@ -1,4 +1,4 @@
-"""Checks an attached cluster between the failures of an assessment."""
+"""Checks that an attached cluster is healthy between the drills of an assessment."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ async def healthy_primary(
 
 
 async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
-    """Return whether nothing is wrong, except that some of the nodes in ``down`` have not been started."""
+    """Return whether the cluster is healthy, except that nodes in ``down`` may still be stopped."""
     view = await cluster.view()
     if journal.entries(cluster.lab) or len(view.primaries) != 1 or await route_trouble(cluster):
         return False
@@ -75,8 +75,8 @@ async def is_healthy_without(cluster: AttachedCluster, down: Set[str]) -> bool:
         stopped = await stopped_units(cluster.attached)
     except HostError:
         return False
-    # Only an unreachable server is waiting for an administrator to start it. A running one that does not stream is a
-    # real problem.
+    # A node in `down` is excused only if it is unreachable, because then it just needs an administrator to start
+    # it. A server that runs but does not stream is a real problem.
     waiting = {node.name for node in view.nodes if node.name in down and node.state == "unreachable"}
     return {*stopped, *(node.name for node in view.nodes if not node.healthy)} <= waiting
 

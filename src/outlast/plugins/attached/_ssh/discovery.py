@@ -1,4 +1,7 @@
-"""Discovers the cluster on the hosts of an ``ssh://`` URL, and refreshes the record of their shared services."""
+"""Discovers the cluster on the hosts of an ``ssh://`` URL.
+
+It also refreshes the record of which services on those hosts are shared with other clusters.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ _CONSUL_SERVER_PORT: Final = 8300
 
 
 def hosts_in(sources: Sequence[str]) -> list[str]:
-    """Return the ``via`` value of each host in ``ssh://`` URLs. Raises ConfigError.
+    """Split ``ssh://`` URLs that list several hosts into one URL for each host. Raises ConfigError.
 
     The user name of a URL's first host is the default for its other hosts.
     """
@@ -86,7 +89,8 @@ async def discover_hosts(accesses: Sequence[MachineAccess], name: str | None, tl
         nodes=nodes,
         hosts=hosts,
         scope=scope,
-        # Never send a cleartext password to an address that the user did not give.
+        # The servers' addresses were discovered, not given by the user, so refuse cleartext password authentication
+        # unless the user has set require_auth.
         connection={} if "require_auth" in defaults() else {"require_auth": "!password"},
         clients=await _entry(site),
         outage_s=sum(seconds for _, seconds in facts.delays(site.stack)) if has_manager else UNKNOWN_OUTAGE_S,
@@ -133,10 +137,13 @@ async def _host(site: ObservedSite, host: SiteHost) -> AttachedHost:
 
 
 async def _node(host: SiteHost) -> AttachedNode:
-    """Return a node at an address that this machine reaches. Raises ClusterError."""
+    """Describe a database node, with an address at which this machine can reach its server.
+
+    Raises ClusterError if the server is running but cannot be reached.
+    """
     name, via, address = as_name(host.name), str(host.live.access.via), host.files.address
     known_as = await _ssh_host_name(host.live.access)
-    # Also try the address that SSH uses, because the peers' address may be on a private network.
+    # Also try the address that SSH uses, because the address that the other nodes use may be on a private network.
     others = [other for other in await _resolve(known_as) if other in host.live.facts.own_addresses]
     candidates = list(dict.fromkeys([address, *others]))
     is_open = await asyncio.gather(*(_is_open(candidate, host.port) for candidate in candidates))
@@ -180,11 +187,13 @@ def _dcs(site: ObservedSite) -> list[str]:
     else:
         endpoints = site.patroni.dcs_endpoints
         places = [(endpoint.host, endpoint.port or 0) for endpoint in endpoints]
-        # Add the unlisted members too, because Patroni discovers them through the listed ones.
+        # Add the DCS members that Patroni's file does not list, because Patroni discovers them through the listed
+        # ones.
         places += [(name, port) for _, port in places[:1] for name in facts.dcs_members(site.stack)]
     members = []
     for name, port in places:
-        with contextlib.suppress(ValueError):  # only IPv4 traffic can be dropped
+        # Skip a member without an IPv4 address, because a partition fault can drop only IPv4 traffic.
+        with contextlib.suppress(ValueError):
             address = str(IPv4Address(site.stack.address_of(name)))
             if port and not is_local(address):
                 members.append(f"{address}:{port}")

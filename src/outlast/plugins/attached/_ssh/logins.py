@@ -1,4 +1,7 @@
-"""Chooses the logins of a cluster that was found over SSH: one for the workload's clients, and one for the probes."""
+"""Chooses two PostgreSQL logins for a cluster that was found over SSH.
+
+The workload's clients use one. Outlast uses the other to observe each server directly.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +104,11 @@ async def with_logins(found: AttachedSpec, site: ObservedSite) -> AttachedSpec:
 
 
 def _guesses(site: ObservedSite, superuser: str) -> list[tuple[str, str]]:
-    """Return the (role, database) pairs to try: the application's sessions, database owners, then the superuser."""
+    """Return the (role, database) pairs to try logging in with, the most likely first.
+
+    The pairs come from the application's open sessions, the databases' owners and the configuration files. The
+    superuser comes last. If the user has set a role for libpq, only that role is tried.
+    """
     primary, stated = site.primary, stated_login()
     pairs: list[tuple[str, str]] = []
     if primary:
@@ -127,7 +134,7 @@ def _guesses(site: ObservedSite, superuser: str) -> list[tuple[str, str]]:
 
 
 def _pooled_databases(site: ObservedSite) -> dict[str, str]:
-    """Map each database alias in PgBouncer to its name on the server. Aliases named as read-only are left out."""
+    """Map each PgBouncer database alias to the name on the server. Aliases whose names suggest reads are skipped."""
     poolers = map(pgbouncer_of, running(site.stack, "pgbouncer"))
     listed = (database for pooler in poolers for database in pooler.databases.values())
     return {database.name: database.dbname for database in listed if not database.is_named_for_reads}
@@ -143,9 +150,13 @@ def _pooler_name(site: ObservedSite, database: str) -> str:
 
 
 async def _log_in(found: AttachedSpec, dsn: str, user: str, database: str, superuser: str) -> _Login:
-    """Try to log in with the password that libpq finds. For the superuser, fall back to the password in Patroni."""
+    """Try to log in with the password that libpq finds.
+
+    If that fails for the superuser, try the password from Patroni's configuration.
+    """
     dsn, error = make_conninfo(dsn, **found.connection), ""
-    # Borrowing uses a password file, which libpq ignores if PGPASSWORD or a service file supplies a password.
+    # Patroni's password is passed in a password file. libpq ignores that file if PGPASSWORD or a service file
+    # supplies a password, so there is no second attempt in that case.
     secrets = found.secrets if user == superuser and "password" not in defaults() else None
     for is_borrowed in (False, True) if secrets else (False,):
         if is_borrowed and secrets:

@@ -1,4 +1,8 @@
-"""The checks before a fault on an attached cluster: permission, sharing, quorum, identity and candidates."""
+"""The safety checks that run before a fault is injected into an attached cluster.
+
+The user must have allowed the fault, and any effect on services shared with other clusters. The cluster must keep
+its quorum, the targets must really be its nodes, and a standby must be able to take over.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +84,11 @@ class GuardedFault(Fault):
         await self._inner.set_up(cluster, on, params)
 
     async def _refuse_early(self, on: str, params: Mapping[str, JSON]) -> None:
-        """Check the candidates before the workload starts, if the primary is the target and an error is known."""
+        """Refuse the fault before the workload starts, if it is already clear that no standby could take over.
+
+        This is checked only if the fault targets the primary, and a machine or the manager shows an error that
+        waiting will not cure.
+        """
         view = await self._cluster.view()
         if params.get("to") == view.primary:
             return  # this is a later step, which switches back to the current primary
@@ -129,8 +137,9 @@ class GuardedFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        A hook cannot distinguish a leak from a recovery, so a leak counts as a recovery if the fault is not a lasting
-        one.
+        A hook (the user's own command for a fault) cannot tell a fault that stopped working (``LEAKED``) from a
+        cluster that recovered (``RECOVERED``). ``LEAKED`` is therefore reported as ``RECOVERED`` unless the fault
+        is meant to last until it is healed.
         """
         end = await self._inner.ended(cluster, injection)
         end = self._end_found_by_healing(injection) or end
@@ -154,7 +163,10 @@ class GuardedFault(Fault):
                 machines.without_dcs.remove(target)
 
     async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
-        """Raise UnavailableError unless a standby could take over. A standby that fails the check counts as down."""
+        """Raise UnavailableError unless a standby could take over as the primary.
+
+        A standby that could not take over may also count as down, towards the limit ``limits.nodes``.
+        """
         if not self._cluster._needs_candidate:
             return
         targets = set(injection.targets)
@@ -186,9 +198,11 @@ class GuardedFault(Fault):
                 raise NoCandidateError("; ".join((error.message, *reasons))) from None
 
     async def _verify(self, targets: Sequence[str]) -> None:
-        """Verify the targets, and their machines if the fault uses them. Targets of active faults are skipped.
+        """Verify that the targets really belong to the attached cluster.
 
-        The skipped targets were verified before their fault was injected.
+        If the fault acts on their machines, verify those too.
+
+        Targets that already have an active fault are skipped. They were verified before that fault was injected.
         """
         machines = self._cluster.machines
         uses_machines = (

@@ -23,8 +23,8 @@ KNOCK_S: Final = 0.5
 class CarriedSignal(SteppedFault):
     """Sends a signal to one of a machine's programs.
 
-    A host fault signals all of the programs, after dropping all traffic except Outlast's SSH. Peers and clients see a
-    dead machine, but it stays up so that its agent can undo the fault.
+    A fault on a whole host first drops all traffic except Outlast's SSH, and then signals all of the programs.
+    Peers and clients see a dead machine. It really stays up, so that Outlast's agent on it can undo the fault.
     """
 
     @property
@@ -36,7 +36,11 @@ class CarriedSignal(SteppedFault):
         return self.name.startswith("host_")
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require agents and, for a fault that kills processes, a way to start each node."""
+        """Return why the fault cannot run on this cluster, or None.
+
+        Outlast must be able to run its agent on the machines. A fault that kills processes also needs a way to
+        start each node again.
+        """
         if reason := self.machines.lacks(filters=self._whole_host):
             return reason
         has_units = all(self._node_unit(node.name) for node in self.attached.nodes)
@@ -69,7 +73,8 @@ class CarriedSignal(SteppedFault):
         action, program = MachineAction(target), program_of(self.attached, self.name, injection.params)
         directory = (await self.machines.facts(target)).data_directory
         own = {
-            name: directory if name == "postgres" else f"{name} of {directory}"  # spare other clusters
+            # Select processes by their data directory, to spare other clusters on the same machine.
+            name: directory if name == "postgres" else f"{name} of {directory}"
             for name in self._node_programs(target)
         }
         if self._whole_host:
@@ -120,7 +125,9 @@ class CarriedSignal(SteppedFault):
         """Add the steps that signal the processes that ``which`` selects, and return those processes."""
         running = await (await self.machines.agent(action.machine)).ask("processes", which=which)
         action.before[which] = [pid for pid, _state, _parent in running]
-        if kills:  # a power-off disarms the watchdog, which must not reset the machine
+        # A real power-off also stops the watchdog. Disarm it for a simulated one, so that it does not reset the
+        # machine.
+        if kills:
             action.steps.append({"signal": "SIGKILL", "to": which, "disarm": self._whole_host})
         else:
             action.steps.append({"signal": "SIGSTOP", "to": which})
@@ -154,7 +161,9 @@ class CarriedSignal(SteppedFault):
             action.undo.append(start | {"unless": which} if stays_active else start)
 
     async def _take_services(self, action: MachineAction, own: Mapping[str, str]) -> None:
-        """Add the steps that signal a host's remaining services.
+        """Add the steps that signal a host's services, for a fault on the whole host.
+
+        ``own`` has the node's manager and PostgreSQL, for which the caller has already added steps.
 
         After a power-off, nothing restarts until the fault is healed. Healing starts the units that a boot would start.
         """
@@ -208,12 +217,18 @@ class CarriedSignal(SteppedFault):
         )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Detect that a killed process was restarted (by systemd, say), or a paused one resumed or was replaced."""
+        """Return how the fault has ended by itself, or None if it is still active.
+
+        It has ended if a killed process was restarted (by systemd, say), or if a paused process was resumed or
+        replaced.
+        """
         (target,) = injection.targets
         action = next(action for action in actions_of(injection) if action.machine == target)
         agent = await self.machines.agent(target)
         if self._whole_host and self._kills:
-            return None  # the packet filter hides any restart, and heal() reports a lost agent
+            # A simulated power-off cannot end early here: the packet filter hides any restarted process from other
+            # hosts. If the agent was lost, heal() reports that.
+            return None
         for which, before in action.before.items():
             states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
             program = (

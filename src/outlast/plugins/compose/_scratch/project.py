@@ -58,7 +58,7 @@ class ScratchProject:
 
     @classmethod
     def plan(cls, files: Sequence[Path], *, allow_network: bool = False) -> ScratchProject:
-        """Read and isolate a project, without creating anything.
+        """Read a project, and plan a copy that is isolated from the original. Nothing is created yet.
 
         Raises:
             UnavailableError: There is no Compose, or no usable daemon.
@@ -85,7 +85,7 @@ class ScratchProject:
         """Replace any earlier copy with a new one that has empty volumes, and return once its containers have started.
 
         Args:
-            edited_files: New contents for some of the user's files, in the copy only.
+            edited_files: New contents for some of the user's files, by path. Only the copy gets them.
 
         Raises:
             ConfigError: The build or the start failed.
@@ -142,7 +142,11 @@ class ScratchProject:
         return isolated, copy
 
     def _resolved_with(self, edits: Mapping[Path, bytes]) -> ComposeModel:
-        """Return the configuration that Compose resolves from the edited files, with the user's original paths."""
+        """Return the configuration that Compose resolves once ``edits`` are applied to the user's files.
+
+        The edited files are in a temporary directory. Paths in the result are changed back to the user's original
+        paths.
+        """
         root = self.folder / _scratch.FILES / "edited"
         root.parent.mkdir(exist_ok=True)
         write_overlay(root, self.files, edits)
@@ -170,7 +174,7 @@ class ScratchProject:
         return gateways
 
     async def _pull_missing(self, model: ComposeModel) -> None:
-        """Pull only the images that the daemon lacks, so that no existing tag moves."""
+        """Pull only the images that the daemon lacks, because a pull could update an image that the user relies on."""
         for key, service in model["services"].items():
             image = service["image"]
             if (
@@ -209,7 +213,10 @@ def _inputs(build: ComposeModel) -> list[Path]:
 def _copy_edited_builds(
     model: ComposeModel, copy: CopiedPaths, edits: Mapping[Path, bytes]
 ) -> dict[Path, bytes]:
-    """Point each build that has an edited file at a copy of its inputs. Return those edits."""
+    """Change each build whose inputs include an edited file, so that it builds from a copy of those inputs.
+
+    Return the entries of ``edits`` that affect a build.
+    """
     used: dict[Path, bytes] = {}
     for build in _builds(model):
         inputs = _inputs(build)

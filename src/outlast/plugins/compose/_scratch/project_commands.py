@@ -1,4 +1,7 @@
-"""Runs Docker Compose for a project's copy. The configuration holds secrets, so it is passed only through pipes."""
+"""Runs Docker Compose for a temporary copy of the user's project.
+
+The resolved configuration holds secrets, so it is passed only through pipes.
+"""
 
 from __future__ import annotations
 
@@ -96,7 +99,8 @@ async def run_compose(
 ) -> None:
     """Run a Compose command on the configuration `model`. Raises ConfigError with the end of its output.
 
-    `directory` is the user's project directory, whose ``.env`` may hold the values of ``secrets``.
+    `directory` is the user's project directory. Compose needs it because the ``.env`` there may hold the values for
+    the configuration's ``secrets`` section.
     """
     options = [
         f"--project-name={model['name']}",
@@ -138,7 +142,10 @@ def _last_lines(output: str) -> str:
 
 
 def _log_of_failed_container(output: str) -> str:
-    """Return the end of the log of a container that Compose reports as failed, or "". Compose omits the reason."""
+    """Return the end of the log of a container that Compose reports as failed, or "".
+
+    Compose's own output does not say why the container failed.
+    """
     with contextlib.suppress(HostError):
         if failed := re.search(r"container (\S+) (?:is unhealthy|exited)", output):
             log = ask_now(failed[1], methodcaller("logs", failed[1], tail=_QUOTED_LINES))
@@ -147,7 +154,10 @@ def _log_of_failed_container(output: str) -> str:
 
 
 def _remove_failed_step(output: str) -> None:
-    """Remove the containers that a failed build leaves without BuildKit. They have no label to find them by later."""
+    """Remove the intermediate containers that a failed build leaves behind when BuildKit is not used.
+
+    They have no label, so a later cleanup could not find them.
+    """
     for container in re.findall(r"(?m)^ ---> Running in ([0-9a-f]{12})$", output):
         with contextlib.suppress(HostError):
             ask_now("a failed build", methodcaller("remove_container", container, force=True, v=True))

@@ -1,4 +1,7 @@
-"""Finds which containers of a project's copy run the cluster, and which have yet to join it."""
+"""Inspects the containers in a temporary copy of the user's Compose project.
+
+It finds which of them run the cluster, and which have yet to join it.
+"""
 
 from __future__ import annotations
 
@@ -51,13 +54,16 @@ class SurveyedContainer:
 
     @property
     def host(self) -> str:
-        """The container's name in drills and reports: the service name, numbered from the second replica on."""
+        """The container's name in drills and reports: the service name, with a number for any replica but the first."""
         number = self.details["Config"]["Labels"].get("com.docker.compose.container-number", "1")
         return as_name(self.service if number == "1" else f"{self.service}-{number}")
 
     @property
     def networks(self) -> dict[str, Any]:
-        """The container's endpoint in each network where it has an address. PostgreSQL's network comes first."""
+        """The container's endpoint in each network where it has an address, by network name.
+
+        The network with PostgreSQL's listen address comes first.
+        """
         endpoints = sorted(
             self.details["NetworkSettings"]["Networks"].items(),
             key=lambda item: (item[1]["IPAddress"] != self.listen_address, item[0]),
@@ -85,7 +91,8 @@ class SurveyedContainer:
     def state(self) -> str:
         """The container's status in Docker, or ``done`` for a job that has succeeded.
 
-        A node is never ``done``, because Patroni exits with 0 after a failed bootstrap.
+        A container that runs a cluster manager is never ``done``, because Patroni exits with 0 after a failed
+        bootstrap.
         """
         state = self.details["State"]
         has_succeeded = (state["Status"], state["ExitCode"]) == ("exited", 0)
@@ -100,7 +107,10 @@ class SurveyedContainer:
         return self.restarts >= _CRASHES_MIN
 
     def has_crashed_since(self, earlier: Sequence[SurveyedContainer]) -> bool:
-        """Return whether the container is in a crash loop, and has crashed again since the survey `earlier`."""
+        """Return whether the container is in a crash loop that is still going on.
+
+        That is so if it is restarting now, or has more restarts than in `earlier`, a previous list of snapshots.
+        """
         is_newer = any(old.name == self.name and old.restarts < self.restarts for old in earlier)
         return self.keeps_crashing and (is_newer or self.state == "restarting")
 
@@ -119,7 +129,10 @@ class SurveyedContainer:
         return any(self.layers == member.layers for member in members) or bool(_NAMES_PROGRAM.search(label))
 
     def is_twin_of(self, members: Sequence[SurveyedContainer]) -> bool:
-        """Return whether the container has the same image and command as a member, and so is expected to join too."""
+        """Return whether the container has the same image and command as one of the cluster's `members`.
+
+        If so, it is expected to join the cluster too.
+        """
         return any(self._recipe == member._recipe for member in members)
 
     @property

@@ -18,7 +18,10 @@ def is_hidden(name: str) -> bool:
 
 @contextmanager
 def real_passwords() -> Iterator[None]:
-    """Do not hide passwords within a with block. This is for a project whose own programs will use them."""
+    """Read a Compose project's passwords unmasked within a ``with`` block.
+
+    This is needed when a lab will run the project's own configuration, whose programs log in with those passwords.
+    """
     token = _HIDES.set(False)
     try:
         yield

@@ -55,7 +55,7 @@ _PGBOUNCER: Final = (
 
 
 def take_database(draft: Draft, container: Container) -> None:
-    """Take the application's database and role from a server's variables."""
+    """Import the application's database name and role from a server's environment variables into ``draft``."""
     if name := container.variable("POSTGRES_DB", "POSTGRESQL_DATABASE", "PGDATABASE"):
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", name) and name != "postgres":
             draft.take(name.at, ("database",), str(name))
@@ -69,7 +69,7 @@ def take_database(draft: Draft, container: Container) -> None:
 
 
 def take_image_version(draft: Draft, container: Container) -> None:
-    """Take a server's PostgreSQL version from its variables, its Dockerfile or its image's tag."""
+    """Import a server's PostgreSQL version from its environment variables, its Dockerfile or its image's tag."""
     found: list[tuple[re.Match[str] | None, At]] = []
     if chosen := container.variable("PGVERSION"):  # Spilo's image has several versions, and this selects one
         found.append((re.match(VERSION_NUMBER, chosen), chosen.at))
@@ -95,7 +95,10 @@ def take_image_version(draft: Draft, container: Container) -> None:
 
 
 def take_pgpool_defaults(draft: Draft, container: Container) -> None:
-    """Apply the health check defaults of the Pgpool-II image, which is identified by the container's variables."""
+    """Import the default health check settings of a Pgpool-II container's image.
+
+    The defaults differ between images. The names of the container's variables show which image it uses.
+    """
     for name, (own, bitnami) in _HEALTH_CHECKS.items():
         if "PGPOOL_BACKEND_NODES" in container.env:
             draft.default(("pgpool", name), bitnami, "the default of Bitnami's image")

@@ -1,8 +1,8 @@
 """Loads Compose files into one project, as ``docker compose config`` does.
 
-Each file is interpolated, its services are normalised to the long syntax, ``extends`` and ``include`` are
-resolved, and later files are merged over earlier ones. Every scalar stays a ``Text``, so that a note can refer
-to its file and line.
+Each file is interpolated, its services are normalised to the long syntax, ``extends`` and ``include`` are resolved,
+and later files are merged over earlier ones. Every scalar becomes a ``Text``, a string that knows its file and
+line, so that messages can cite them.
 
 Source: Compose specification, "Merge", "Include" and "extends".
 """
@@ -27,7 +27,7 @@ from outlast.plugins.compose.importer.variables import Text, interpolate, read_e
 from outlast.plugins.compose.importer.version_1 import upgraded
 
 FILES_MAX: Final = 200
-"""The limit on the files that a project loads, counting repeats, and on the length of an ``extends`` chain."""
+"""The maximum number of files that a project may load, counting repeats. It also limits ``extends`` chains."""
 
 _DEFAULT_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 _OVERRIDES: Final = (
@@ -47,8 +47,8 @@ class LoadedProject:
         variables: The variables that were used for interpolation.
         override: The override file that was found automatically, which happens only if a single file was given.
         missing: The paths in ``include`` and ``extends`` that do not exist.
-        redefined: The services that have an image or a build in two of the given files. Each name has its
-            location in the later file.
+        redefined: The names of the services that have an ``image`` or ``build`` key in two of the given files. Each
+            name carries its location in the later file.
     """
 
     at: At
@@ -145,7 +145,7 @@ class _Loader:
     ) -> Any:
         """Return a service merged over the service that it extends.
 
-        `chain` has the ``extends`` keys followed so far.
+        `chain` has the locations of the ``extends`` keys that were followed so far, to detect cycles.
         """
         service = tree["services"][name]
         if not isinstance(service, dict) or not service.get("extends"):
@@ -173,7 +173,7 @@ class _Loader:
 
 
 def _complete(tree: Tree) -> list[Text]:
-    """Return the names of the services that can start without another file."""
+    """Return the names of the services that have an ``image`` or ``build`` key, and so need no other file."""
     return [
         name
         for name, service in as_mapping(tree.get("services")).items()

@@ -23,7 +23,10 @@ STOCK_IMAGE: Final = re.compile(
     r"postgres|postgis/postgis|(pgvector|ankane)/pgvector|timescale/timescaledb(-ha)?|citusdata/(citus|pg_auto_failover)"
     r"|bitnami\w*/postgresql(-repmgr)?|zalando/spilo-\w+|acid/spilo-[\w-]+|percona/percona-distribution-postgresql"
 )
-"""Images that document how they configure a server. Any other image may contain its own configuration."""
+"""Matches the well-known images whose documentation says how they configure PostgreSQL.
+
+Any other image may have configuration built in that Outlast cannot see.
+"""
 
 _POSTGRESQL: Final = re.compile(
     r"postgres(?!t)|postgis|pgsql|timescale|pgvector|patroni|spilo|repmgr"
@@ -65,7 +68,8 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
     """Return ``SERVER``, ``JOB``, ``OTHER`` or the kind of a program, such as ``haproxy``.
 
     Args:
-        role: The best-supported role that the container has under any manager, assuming that it is a server.
+        role: What the container would be to a cluster manager if it is a server, or None. If several managers are
+            possible, this is the role with the strongest evidence.
         starts: Regular expressions for the commands that start a server.
     """
     start = runs("|".join((*starts, "stolon-keeper")))
@@ -73,7 +77,8 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
         text = " ".join(part.text.strip() for part in command)
         if start.search(text) and not re.search(r"\.sh\s+(haproxy|etcd)\b", text):
             return _server_or_job(container, text)
-        # Check the other programs before keepalived, which may be only a helper of the container's main program.
+        # If the command mentions keepalived, try the kind OTHER (which includes keepalived) last. keepalived may be
+        # only a helper of the container's main program.
         for kind, program in sorted(
             _PROGRAMS.items(), key=lambda entry: entry[0] == OTHER and "keepalived" in text
         ):
@@ -109,7 +114,11 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
 
 
 def _server_or_job(container: Container, command: str) -> str:
-    """Distinguish a server from a job that only starts one briefly or only prepares one."""
+    """Return ``SERVER`` or ``JOB`` for a container whose command starts a server.
+
+    It is a job if the command ends by stopping the server. It is also a job if it has a job's name, keeps no data
+    and has no command of its own.
+    """
     stops = re.search(r"pg_ctl\b[^;&\n]*\bstop\W*$", command)
     return (
         JOB
@@ -124,7 +133,11 @@ def _server_or_job(container: Container, command: str) -> str:
 
 
 def _may_be_anything(container: Container, kind: str) -> bool:
-    """Return whether the service's name can be trusted: there is no better evidence, or the Dockerfile agrees."""
+    """Return whether to believe that a container runs the program ``kind``, as its service's name suggests.
+
+    If there is a Dockerfile, its commands or the startup scripts must mention the program. Otherwise the name is
+    believed unless the image and the command point to something else.
+    """
     if container.stage is not None:
         return any(
             re.search(_PROGRAMS[kind], part.text) for part in (*container.stage.runs, *container.startup)

@@ -110,7 +110,11 @@ def take_checksums_and_hba(container: Container, draft: Draft) -> None:
 
 
 def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
-    """Mark facts as unknown if the container's image or a missing file may set them. Return whether that is so."""
+    """Warn, and mark ``facts`` as unknown, if the container has configuration that Outlast cannot read.
+
+    ``facts`` are properties of the cluster, such as its synchronous mode. They may be set in a missing file, in the
+    image, or in a script that is not in the project. Return whether a warning was given.
+    """
     is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     if container.missing:
         where, at = f"{shown(container.missing[0])}, which is missing or unreadable", container.missing[0].at
@@ -142,7 +146,8 @@ def server_parameters(container: Container, draft: Draft, jobs: Iterable[Contain
     for file in _configuration_files(container, options.get("config_file"), draft):
         found |= _assignments(file, container, draft)
     scripted = _from_scripts(container, draft, options)
-    # A script clears the setting only during the initial setup.
+    # If a file sets synchronous_standby_names and a script clears it, keep the file's value. The script is assumed
+    # to clear it only for the initial setup.
     if found.get(NAMES) and scripted.get(NAMES) == "":
         del scripted[NAMES]
     found |= scripted

@@ -28,7 +28,10 @@ _KNOWN_ROLES: Final = {
     "autobase": r"^[ \t]*\[?(postgres_cluster|etcd_cluster)\b|^(patroni_cluster_name|patroni_ttl|dcs_type):",
 }
 _OWN_VARIABLES: Final = ("with_haproxy_load_balancing", "pg_cluster:")
-"""Variables that identify a repository's templates as Autobase's or Pigsty's, which the importers can model."""
+"""Variables which show that a repository's templates belong to Autobase or Pigsty.
+
+Outlast's importers know what those templates generate.
+"""
 _CLUSTER_GROUP: Final = re.compile(
     r"postgres|patroni|repmgr|database|etcd|consul|zookeeper|proxy|balancer|bouncer|keepalived"
     r"|(?<![a-z])(pg\w*|psql|db|dbs|dbservers?|dcs|lb|master|primary|replicas?|standbys?|slaves?|witness)(?![a-z])"
@@ -41,7 +44,10 @@ _USER_NAME: Final = re.compile(r"\w[\w.-]*", re.ASCII)
 
 
 def find_ansible(repository: RepositoryFiles) -> list[Unreviewable]:
-    """Describe what Ansible deploys, with one result for each inventory that has its own next step."""
+    """Describe what the repository's Ansible files deploy, and suggest what to run next.
+
+    There may be several results, because each inventory can lead to a different command.
+    """
     own = repository.of("playbook", "tasks", "inventory", "variables")
     if not own:
         return []
@@ -77,10 +83,14 @@ def _in_use(files: Sequence[RepositoryFile]) -> list[RepositoryFile]:
 
 
 def _translatable(repository: RepositoryFiles, *, has_templates: bool) -> Iterator[Unreviewable]:
-    """Yield the inventories of Autobase and Pigsty that can be imported, or else their files of variables."""
+    """Describe each Autobase or Pigsty inventory that can be imported.
+
+    If the repository has neither inventories nor tasks, its variable files are tried instead.
+    """
     files = repository.of("inventory", "variables", "tasks")
     if has_templates and not any(word in file.text for file in files for word in _OWN_VARIABLES):
-        return  # a translation would ignore the user's templates
+        # The templates are the user's own, and an import would ignore them.
+        return
     candidates = _in_use(repository.of("inventory"))
     if not repository.of("inventory", "tasks"):
         candidates = repository.of("variables")
@@ -109,7 +119,10 @@ def _variables_alone(repository: RepositoryFiles) -> list[Unreviewable]:
 
 
 def _collect_steps(repository: RepositoryFiles, when: str) -> list[tuple[RepositoryFile | None, NextStep]]:
-    """Return a step for each inventory that names hosts, or one step without an inventory."""
+    """Return each inventory that names hosts, with a suggested ``outlast collect`` command for those hosts.
+
+    If there is no such inventory, return a single suggestion, paired with None.
+    """
     steps: list[tuple[RepositoryFile | None, NextStep]] = []
     for inventory in _in_use(repository.of("inventory"))[:TRIALS_MAX]:
         if hosts := _ssh_destinations(inventory):

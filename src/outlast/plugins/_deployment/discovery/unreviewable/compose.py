@@ -33,7 +33,7 @@ _OTHER_SERVICE: Final = re.compile(
 
 
 def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
-    """Yield each project that runs a PostgreSQL cluster."""
+    """Describe each Compose project that runs a PostgreSQL cluster, once for each command suggested for it."""
     projects = [file for file in repository.of("compose") if ".override." not in file.path.name]
     for project in [file for file in projects if file.mentions or file.has(r"(?i)postgres|\bpg|build:")][
         :TRIALS_MAX
@@ -62,7 +62,10 @@ def _without_labels(project: RepositoryFile) -> RepositoryFile:
 
 
 def _review_step(project: RepositoryFile, manager: str, startup: Sequence[RepositoryFile]) -> NextStep | None:
-    """Return the step that reviews the manager's file in a running container, or None if its path is unknown."""
+    """Suggest a command that reviews the manager's configuration file inside a running container.
+
+    Return None if there is no such file, or if its container or path is unknown.
+    """
     if (
         manager == PATRONI
         and project.has(r"\bPATRONI_(NAME|SCOPE)\b")
@@ -96,7 +99,7 @@ def _service_of(project: RepositoryFile, manager: str) -> tuple[str, str]:
 
 
 def _attach_step(project: RepositoryFile) -> NextStep:
-    """Return the step that attaches the running project.
+    """Suggest a command that attaches the running Compose project and assesses it.
 
     The project's name is derived as in Docker's manual, "Specify a project name".
     """

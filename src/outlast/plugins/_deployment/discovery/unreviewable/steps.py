@@ -1,4 +1,7 @@
-"""The commands that lead from files that cannot be reviewed to a review or a test."""
+"""Builds the commands to suggest when the user's files cannot be reviewed as they are.
+
+Each suggestion is a ``NextStep``, which leads to a review or a test by another route.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from outlast.plugins._deployment.discovery.unreviewable.result import NextStep
 
 REVIEW_INPUT: Final = "outlast assess - --review-only"
 TRIALS_MAX: Final = 5
-"""The most files of one kind that are described. The limit exists because each may need a trial import."""
+"""The maximum number of files of one kind to examine, because each may need a trial import."""
 
 _DEPLOY_TO_HOSTS: Final = (
     *("ansible", "autobase", "pigsty", "puppet", "salt", "chef"),
@@ -32,7 +35,7 @@ _PATHS_IN_IMAGES: Final = {
     (PGPOOL, "bitnami"): "/opt/bitnami/pgpool/conf/pgpool.conf",
     (PATRONI, "spilo"): "/home/postgres/postgres.yml",
 }
-"""Where a well-known image writes a manager's file, by a word in the image's name."""
+"""The path of a manager's configuration file in well-known images, by (manager, word in the image's name)."""
 
 
 def argument(path: Path) -> str:
@@ -48,7 +51,10 @@ def unused_name(stem: str, suffix: str = "") -> str:
 
 
 def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
-    """Return the step that tests the cluster as the user's own tool builds it, or None if ``kind`` has no such step."""
+    """Suggest a command that tests the cluster as the user's deployment tool builds it.
+
+    ``kind`` names the tool, such as ``ansible``. Return None if there is no such command for it.
+    """
     if kind == "compose" and file:
         purpose = "to test a scratch copy with your own images and entrypoints"
         return NextStep(purpose, f"outlast assess --compose {argument(file)}")
@@ -62,7 +68,7 @@ def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
 
 
 def translation_step(*files: Path) -> NextStep | None:
-    """Return the step that tests a translation of some files, or None if they cannot be translated."""
+    """Suggest a command that imports ``files`` and tests the result in a lab. Return None if the import fails."""
     # Imported here, because the importers are slow to load.
     from outlast.plugins._deployment.discovery.unreviewable.translation import can_translate
 
@@ -72,7 +78,7 @@ def translation_step(*files: Path) -> NextStep | None:
 
 
 def collect_step(when: str, hosts: Sequence[str] = ()) -> NextStep:
-    """Return the step that copies the files from running hosts.
+    """Suggest a command that copies the configuration files from running hosts.
 
     Args:
         when: A phrase for the message, such as "after you run the playbook".
@@ -87,7 +93,7 @@ def collect_step(when: str, hosts: Sequence[str] = ()) -> NextStep:
 
 
 def vagrant_step(vagrantfile: Path) -> NextStep:
-    """Return the step that copies the files from Vagrant's machines."""
+    """Suggest a command that copies the configuration files from Vagrant's machines."""
     config = unused_name("vagrant-ssh", ".conf")
     directory = "" if vagrantfile.parent == Path() else f"VAGRANT_CWD={argument(vagrantfile.parent)} "
     hosts = f"""$(awk '$1 == "Host" {{print $2}}' {config})"""
@@ -99,7 +105,7 @@ def vagrant_step(vagrantfile: Path) -> NextStep:
 
 
 def attach_step(target: str, purpose: str) -> NextStep:
-    """Return the step that attaches a running cluster.
+    """Suggest a command that attaches a running cluster and assesses it.
 
     Args:
         target: The arguments for ``outlast attach``.

@@ -1,4 +1,4 @@
-"""Tries an import, so that a hint offers a translation only where it works."""
+"""Tests whether the user's files can be imported, so that a hint suggests importing them only if that works."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class _WellEquippedMachine:
 
 
 def can_translate(files: Sequence[str]) -> bool:
-    """Return whether both ``outlast import`` and ``outlast assess`` accept some files."""
+    """Return whether ``files`` can be imported as a cluster that ``outlast assess`` accepts."""
     try:
         imported = import_files(files, _WellEquippedMachine())
         require_known_manager(imported, files)

@@ -1,4 +1,4 @@
-"""Replaces secrets with random values. Equal secrets get the same replacement, and different ones do not."""
+"""Replaces secrets with random values. Equal secrets stay equal, and different secrets stay different."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ _STATED_NAME: Final = re.compile(
     r"""["']?([\w.-]++)(?!:)"""
 )
 _PREFIX_CHARS: Final = 6
-"""The length of the prefix by which secrets are indexed. Any shorter secret matches `_PLAIN_WORD`."""
+"""The length of the prefix by which secrets are indexed for the search in other text.
+
+A shorter secret is never indexed, because it matches `_PLAIN_WORD`.
+"""
 
 
 def _md5(text: str) -> str:
@@ -32,7 +35,7 @@ def _md5(text: str) -> str:
 
 
 def _is_hash_of(place: SecretPlace, password: str) -> bool:
-    """Return whether the value at `place` is a SCRAM or MD5 hash of `password`.
+    """Return whether ``place.value``, a secret found in a file, is a SCRAM or MD5 hash of `password`.
 
     Sources: RFC 5802, and pg_authid in PostgreSQL's manual.
     """
@@ -61,8 +64,8 @@ class Passwords:
         self._known: set[str] = set()
         for (path, text), places in self._places.items():
             file = SourceFile(path, text)
-            # A password in a comment may be only an example, or a name that other files need. It is replaced elsewhere
-            # only if it looks like a real password.
+            # A password in a comment may be only an example, or a name that other files need. Its other occurrences
+            # are therefore replaced only if it looks like a real password.
             self._known.update(
                 place.value
                 for place in places
@@ -100,9 +103,10 @@ class Passwords:
         return text
 
     def _without_known(self, text: str) -> str:
-        """Return `text` with the secrets that were found elsewhere replaced.
+        """Return `text` with each known secret replaced, even where the text does not mark it as a password.
 
-        Short secrets match only as whole words.
+        A secret of fewer than 12 characters matches only as a whole word. Secrets that are also ordinary words or
+        names are not replaced.
         """
         parts, position = [], 0
         for start in range(len(text)):
