@@ -28,6 +28,11 @@ These are plain tuples because the garbage collector does not track tuples of nu
 State = Mapping[str, Sequence[Sequence[int]]]
 
 
+def _last_sequence(batch: RecordBatch) -> int:
+    """Return the sequence number of a batch's last record. Sequence numbers wrap to 0 after 2**31 - 1."""
+    return (batch.sequence + batch.records - 1) & 0x7FFFFFFF
+
+
 class Producers:
     """The recent batches of each idempotent producer in one partition."""
 
@@ -46,7 +51,7 @@ class Producers:
         if batch.epoch < known[-1][0]:
             return Outcome("INVALID_PRODUCER_EPOCH")
         for epoch, first, last, offset in known:
-            if (epoch, first, last) == (batch.epoch, batch.sequence, batch.sequence + batch.records - 1):
+            if (epoch, first, last) == (batch.epoch, batch.sequence, _last_sequence(batch)):
                 return Outcome("", offset)
         epoch, _, last, _ = known[-1]
         expected = 0 if batch.epoch > epoch else (last + 1) & 0x7FFFFFFF
@@ -55,8 +60,7 @@ class Producers:
     def note(self, batch: RecordBatch, offset: int) -> None:
         """Remember an appended batch."""
         known = self._last.get(batch.producer, ())[1 - _REMEMBERED :]
-        last = (batch.sequence + batch.records - 1) & 0x7FFFFFFF
-        self._last[batch.producer] = (*known, (batch.epoch, batch.sequence, last, offset))
+        self._last[batch.producer] = (*known, (batch.epoch, batch.sequence, _last_sequence(batch), offset))
         self._last.move_to_end(batch.producer)
         if len(self._last) > PRODUCERS_MAX:
             self._last.popitem(last=False)

@@ -151,6 +151,13 @@ def test_damaged_message_is_found_before_it_is_served(tmp_path: Path) -> None:
         StateMachine(tmp_path).restore(state)
 
 
+def test_a_resent_batch_is_recognised_when_its_sequence_numbers_wrap(tmp_path: Path) -> None:
+    machine = machine_with_topic(tmp_path)
+    for _attempt in range(2):
+        assert append(machine, b"a", b"b", producer=5, epoch=0, sequence=2**31 - 1) == Outcome("", 0)
+    assert append(machine, b"c", producer=5, epoch=0, sequence=1) == Outcome("", 2)
+
+
 def test_batch_that_is_sent_again_is_not_appended_again(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     assert append(machine, b"a", b"b", producer=5, epoch=0, sequence=0) == Outcome("", 0)
