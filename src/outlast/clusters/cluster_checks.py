@@ -79,15 +79,14 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
         pids = owners.get(port.port, set())
         if pids & ours:
             continue
-        who = ", ".join(f"{_program(pid)} (pid {pid})" for pid in sorted(pids)) or "no process"
-        remedy = f"stop that process, or restart the lab with --set ports.{port.name}=PORT"
-        wrong.append(
-            (
-                CheckState.BAD,
-                f"port {port.port} ({port.name}) is assigned to the lab, but is in use by {who}",
-                remedy,
-            )
-        )
+        if pids:
+            who = ", ".join(f"{_program(pid)} (pid {pid})" for pid in sorted(pids))
+            state = f"is in use by {who}"
+            remedy = f"stop that process, or restart the lab with --set ports.{port.name}=PORT"
+        else:
+            state, remedy = "nothing listens on it", "restart the lab"
+        problem = f"port {port.port} ({port.name}) is assigned to the lab, but {state}"
+        wrong.append((CheckState.BAD, problem, remedy))
     return wrong
 
 
