@@ -1,4 +1,4 @@
-"""The model of a stack, which is the set of a cluster's hosts, each with its addresses and its files."""
+"""Models the user's deployment as a ``Stack``: a cluster's hosts, each with its addresses and its files."""
 
 from __future__ import annotations
 
@@ -24,11 +24,14 @@ CLIENT: Final = "client"
 FIRST_BOOT: Final = "/etc/first-boot.sh"
 """The script with the steps that an administrator did once by hand. It runs as postgres, on each host in turn."""
 DATA_FILES: Final = "/etc/outlast/data-files"
-"""Holds the user's files for Patroni's data directory until Patroni has created that directory."""
+"""Where a lab host keeps the user's files that belong in the data directory, until Patroni has created it."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
-"""The file next to ``hosts`` with the output of ``patronictl show-config``, which replaces ``bootstrap.dcs``."""
+"""The name of the file with the output of ``patronictl show-config``, which a lab uses instead of ``bootstrap.dcs``.
+
+It is at the top of the user's deployment directory, next to the ``hosts`` file.
+"""
 VERSIONS_FILE: Final = "versions.txt"
-"""The file next to ``hosts`` that lists the version of each program on each host."""
+"""The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
 
 
@@ -81,7 +84,7 @@ def _decoded(content: bytes) -> str:
 
 @dataclass(slots=True)
 class StackHost:
-    """A host of a stack.
+    """One host of the user's deployment, with its addresses and files.
 
     Attributes:
         addresses: The host's addresses on ``device``. The first is the main address.
@@ -105,7 +108,10 @@ class StackHost:
         return self.files[path].text if path in self.files else ""
 
     def source(self, path: str) -> Source:
-        """Return the file at ``path`` as a ``Source`` that is named by the user's own path to the file."""
+        """Return the text of the host's file at ``path``, with a file name for messages.
+
+        That name is the path of the user's file on this machine, or HOST:PATH if there is no such file.
+        """
         origin = self.files[path].origin if path in self.files else ""
         return Source(origin or f"{self.name}:{path}", self.text(path))
 
@@ -134,21 +140,23 @@ class Stack:
     """A cluster's hosts and their files.
 
     Attributes:
-        origin: The directory or first file, for messages.
+        origin: The path of the directory that the hosts were read from, or of the first of the user's files. Messages
+            refer to it.
         hosts: The hosts. The first host that runs PostgreSQL starts as the primary.
         names: The address of every name that resolves in the lab, other than the hosts' own names.
-        stated_names: The addresses from a ``hosts`` file among loose files, by name. Only a review sets them.
+        stated_names: The address of each name in a ``hosts`` file that the user passed among files that are not
+            arranged by host. Only a review fills this in.
         is_by_host: Whether the user gave a directory for each host, so that no file's host had to be
             inferred.
         client: The address of the workload's host, or None to use a free address in the first host's network.
-        live_settings: See ``LIVE_SETTINGS``.
-        versions_file: See ``VERSIONS_FILE``.
+        live_settings: The file with the output of ``patronictl show-config``, if the user gave one.
+        versions_file: The file that lists each host's program versions, if the user gave one.
         observed: The facts that ``outlast collect`` observed on the running hosts.
         differences: How the lab differs from the user's files: what Outlast added, and what the lab cannot
             run.
         gaps: The differences that may make the cluster fail in the lab although it works in production.
         unreadable: The reason why each unreadable file could not be read, by path.
-        unused: The reason why each configuration file that is on no host was left out, by path.
+        unused: The configuration files that were assigned to no host. Maps each path to the reason.
     """
 
     origin: str
@@ -166,7 +174,7 @@ class Stack:
     unused: dict[str, str] = field(default_factory=dict)
 
     def address_of(self, name: str) -> str:
-        """Return the address that a name has in the lab. Anything else is returned unchanged."""
+        """Return the address that a host name has in the lab. An unknown name or an address is returned unchanged."""
         return ({host.name: host.address for host in self.hosts} | self.names).get(name, name)
 
     def differ(

@@ -39,7 +39,10 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}")
 
 
 def read_directory(path: str, *, for_review: bool = False) -> Stack:
-    """Return the stack in a directory of hosts. `for_review` truncates very large files. Raises ConfigError."""
+    """Read a directory that holds a ``hosts`` file and one subdirectory for each host. Raises ConfigError.
+
+    If `for_review` is set, only the start of a very large file is read.
+    """
     root, stack = Path(path), Stack(path, is_by_host=True)
     if not (root / "hosts").resolve().is_relative_to(root.resolve()):
         raise ConfigError("this link points out of the directory", file=str(root / "hosts"))
@@ -84,7 +87,10 @@ def _read_live_settings(stack: Stack, path: Path) -> None:
 
 
 def _note_strays(stack: Stack) -> None:
-    """Record as unused the configuration files in the top directory, unless a host has a symlink to them."""
+    """Record as unused each configuration file that lies next to ``hosts`` instead of in a host's directory.
+
+    A file counts as used if a host's directory has a symlink to it.
+    """
     root = Path(stack.origin)
     files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
     linked = {os.path.realpath(file.origin) for file in files if file and Path(file.origin).is_symlink()}
@@ -153,7 +159,10 @@ def _read_line(stack: Stack, at: At, line: str, *, for_review: bool) -> None:
 
 
 def _host_name(stack: Stack, directory: str) -> str:
-    """Return a host's name: its directory's name without the domain, or with dashes for dots if that is taken."""
+    """Return the name for the host in `directory`: ``db1`` for the directory ``db1.example.com``.
+
+    If another host already has that short name, return the full name with dashes: ``db1-example-com``.
+    """
     label = directory.partition(".")[0]
     is_taken = any(host.name == label for host in stack.hosts)
     return directory.replace(".", "-") if is_taken else label

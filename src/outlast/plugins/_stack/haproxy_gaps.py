@@ -15,7 +15,9 @@ from outlast.plugins.postgres.importers.draft import is_address
 
 
 def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[[str], bool]) -> None:
-    """Record as lab differences the servers, addresses and name servers that an HAProxy cannot reach in the lab.
+    """Record the servers, bind addresses and name servers that HAProxy's files name but that the lab lacks.
+
+    Each is added to ``stack.differences``, the list of ways in which the lab differs from the user's files.
 
     `is_absent` returns whether the lab has no host with a given name or address.
     """
@@ -42,7 +44,7 @@ def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[
 
 
 def _is_literal(host: str) -> bool:
-    """Return whether a host is a name or an IPv4 address, and not a variable or the slot of a template."""
+    """Return whether a host is a plain name or IPv4 address, not a variable or a ``server-template`` placeholder."""
     return bool(host) and not set(host) & set("$#:*")
 
 
@@ -57,7 +59,7 @@ def _has_name_server(haproxy: HaproxyConfig) -> bool:
 
 
 def fit_connections(stack: Stack, host: StackHost, sections: list[Section]) -> None:
-    """Lower the global maxconn in the lab's copy, if this machine allows too few open files for it."""
+    """Lower the global maxconn in the lab's copy of haproxy.cfg, if this machine's open-file limit is too low."""
     # HAProxy needs two descriptors for each connection, and some for listeners and checks.
     most = max(100, min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20) // 2 - 500)
     paths = {file.origin: path for path, file in host.files.items()}

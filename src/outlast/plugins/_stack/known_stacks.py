@@ -1,6 +1,7 @@
-"""Caches the stacks that this process has read or received.
+"""Caches ``Stack`` objects, each of which holds a cluster's hosts and the user's configuration files for them.
 
-Reading a stack is slow, and a Dask worker does not have the user's files.
+The cache has two purposes. Reading the files is slow. And a Dask worker does not have the files, so it receives a
+serialised ``Stack`` instead.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _KEPT_MAX: Final = 32
 @with_config(ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"))
 @dataclass(frozen=True, slots=True)
 class KnownStack:
-    """A cached stack, with the content of the equivalent cluster file in `document`."""
+    """A cache entry: a cluster's hosts and files (`stack`), and the equivalent Outlast cluster file (`document`)."""
 
     stack: Stack
     document: dict[str, Any]
@@ -35,7 +36,10 @@ _known: dict[str, tuple[KnownStack, dict[str, object]]] = {}
 
 
 def remember(known: KnownStack, *, watches_files: bool = True) -> None:
-    """Cache a copy of a stack. With `watches_files`, also record its files' state, so that `recall` notices changes."""
+    """Cache a copy of `known`.
+
+    With `watches_files`, also record the inode, size and ctime of the user's files, so that `recall` notices changes.
+    """
     stack, section = known.stack, known.document["stack"]
     files = [
         stack.live_settings,
@@ -53,9 +57,9 @@ def remember(known: KnownStack, *, watches_files: bool = True) -> None:
 def recall(
     paths: Sequence[str], patch: Mapping[str, str], cluster: str | None, *, digest: str = ""
 ) -> KnownStack | None:
-    """Return a copy of the stack cached for `paths`, or None.
+    """Return a copy of the cache entry for the user's files at `paths`, or None.
 
-    The cached stack is returned only if its digest is `digest`, or if its files are unchanged.
+    An entry whose files have changed on disk is returned only if `digest` equals the hash of the cached content.
     """
     known, stamps = _known.get(_key(paths, patch, cluster), (None, {}))
     is_wanted = known is not None and known.document["stack"]["digest"] == digest
@@ -70,12 +74,12 @@ def stack_adapter() -> TypeAdapter[KnownStack]:
 
 
 def packed(known: KnownStack) -> bytes:
-    """Serialise a stack for ``receive``. The result contains the passwords from the user's files."""
+    """Serialise a cache entry for ``receive``. The result contains the passwords from the user's files."""
     return stack_adapter().dump_json(known)
 
 
 def receive(file: Path) -> None:
-    """Load a stack that ``packed`` serialised, and use it instead of the original files. Raises ConfigError."""
+    """Cache an entry that ``packed`` serialised, so that the user's files are not needed. Raises ConfigError."""
     try:
         remember(stack_adapter().validate_json(file.read_bytes()), watches_files=False)
     except (OSError, ValueError, KeyError):

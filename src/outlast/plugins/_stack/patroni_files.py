@@ -33,11 +33,13 @@ _DEBIAN_TOOLS: Final = re.compile(r"\bpg_(?:create|drop|ctl)cluster\b")
 def hold_back(stack: Stack) -> None:
     """Move aside the files that would block Patroni's bootstrap.
 
-    Separate PostgreSQL units start only after a reboot.
+    On Patroni's hosts, also mark the units that start PostgreSQL directly as stopped, so that they start only after a
+    reboot.
     """
     for patroni in running(stack, "patroni"):
         host = patroni.host
-        # The live settings name certificates and directories that the host needs, so give it a copy.
+        # Give the host a copy of Patroni's dynamic settings (``patronictl show-config``). The lab creates the
+        # certificates and directories that a host's files name, and these settings may name some.
         if stack.live_settings:
             host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
         list_units(
@@ -55,7 +57,7 @@ def hold_back(stack: Stack) -> None:
         if "pg_createcluster" in statements(host):
             _set_configuration_aside(host, config_directory(patroni))
         elif rules := host.files.get(f"{config_directory(patroni)}/pg_hba.conf"):
-            # Keep a copy, to undo what bootstrap.pg_hba appends.
+            # Patroni's bootstrap appends bootstrap.pg_hba to this file. Keep a copy, to restore the user's version.
             host.files[f"{CONFIG_FILES}/pg_hba.conf"] = rules
 
 

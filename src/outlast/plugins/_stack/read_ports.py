@@ -1,4 +1,4 @@
-"""Probes the ports on which a stack's HAProxy takes reads, from the clients' host."""
+"""Tests HAProxy's ports for read queries, by running psql on the lab's client host."""
 
 from __future__ import annotations
 
@@ -23,7 +23,11 @@ _OF_THE_WRITE_PORT: Final = ("host", "hostaddr", "port", "target_session_attrs")
 
 
 def probed_ports(cluster: Cluster, entry_dsn: str) -> dict[str, ReadPort]:
-    """Return a probe for each read port, by description. A probe logs in with the options of `entry_dsn`."""
+    """Return a ``ReadPort``, which can run a test query, for each of HAProxy's ports for reads.
+
+    The keys describe the ports. The queries log in with the options of `entry_dsn`, the clients' connection string
+    for writes.
+    """
     facts = facts_of(cluster.spec)
     login = {
         key: value for key, value in conninfo_to_dict(entry_dsn).items() if key not in _OF_THE_WRITE_PORT

@@ -28,7 +28,11 @@ class _Expected(TypedDict):
 
 
 async def note_running(control: HostControl, targets: Collection[str]) -> None:
-    """Record which programs run on a fault's targets. An unverified record from an earlier boot is kept instead."""
+    """Record which programs run on a fault's targets, for ``absent_services`` to check after a reboot.
+
+    If a host still has a record from an earlier boot, its programs have not yet been seen to return. That record is
+    kept, not overwritten.
+    """
     hosts = control.facts["hosts"]
     running = {host: await _running(control, host) for host in hosts}
     for host in hosts.keys() & targets:
@@ -81,9 +85,9 @@ async def _running(control: HostControl, host: str) -> list[str]:
 def _if_replaced(control: HostControl, host: str, running: Mapping[str, list[str]]) -> list[str]:
     """Return the programs that must run after a reboot if `host` is not the primary then.
 
-    A former primary may keep programs stopped on purpose. Under Patroni, it needs only the DCS and the programs that
-    also run on a standby. Under other managers, it needs only the DCS, because it stays fenced until an operator
-    rejoins it.
+    A host that was not the primary needs all programs that it ran before. A former primary may keep programs stopped
+    on purpose. Under Patroni, it needs only the DCS and the programs that also run on a standby. Under other
+    managers, it needs only the DCS, because it stays fenced until an operator rejoins it.
     """
     standbys = [node.name for node in control.spec.nodes if node.name != host]
     data = control.root_of(host) / control.facts["hosts"][host]["data"].lstrip("/")

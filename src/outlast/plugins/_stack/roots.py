@@ -1,4 +1,4 @@
-"""Writes a sealed host's root file system: the user's files, and the system files that a Linux installation has."""
+"""Writes the root file system of a sandboxed lab host: the user's files, and the usual Linux system files."""
 
 from __future__ import annotations
 
@@ -93,7 +93,10 @@ def postgres_home(host: StackHost) -> str:
 
 
 def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> None:
-    """Add a host's system files: its users, host names, sshd, and the directories and symlinks for each boot."""
+    """Add a host's system files: its users, host names and sshd configuration.
+
+    Also add the file that tells the host's init process which directories and symlinks to create at each boot.
+    """
     text, facts = statements(host), host_facts(host)
     named = {
         "".join(groups)
@@ -111,7 +114,8 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         "/etc/outlast/ssh-passwd": [f"{name}::{ids[SSH_USER]}:{ids[SSH_USER]}::/:/bin/sh" for name in users],
         "/etc/nsswitch.conf": [f"{table}: files" for table in ("passwd", "group", "hosts")],
         "/etc/ssh/ssh_config": ["StrictHostKeyChecking no", "UserKnownHostsFile /dev/null", "LogLevel ERROR"],
-        # The stack's names stand in for DNS, so they come after the entries in the user's own /etc/hosts.
+        # The lab has no DNS, so list the cluster's host names here. As with DNS, they rank below the entries in the
+        # user's own /etc/hosts.
         "/etc/hosts": [
             host.text("/etc/hosts"),
             "127.0.0.1 localhost",
@@ -153,7 +157,10 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
 
 
 def included_directories(host: StackHost) -> Iterator[str]:
-    """Yield the ``include_dir`` directories in a host's files. Empty ones are often missing from a copy or from Git."""
+    """Yield the directories that ``include_dir`` lines in a host's files name.
+
+    The lab must create them, because an empty directory is often missing from a copy or from Git.
+    """
     for path in host.matching("*.conf"):
         for line in parse_conf(host.text(path)):
             if line.name == "include_dir" and line.value:
@@ -186,7 +193,8 @@ def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:
                 f"cannot put it at {path} on {host.name}: {error.strerror}", file=file.origin
             ) from None
     for path, program in links.items():
-        # Skip a path below another symlink. Outside the sandbox, that symlink leads to this machine's own files.
+        # Skip a path below another of these symlinks. This code runs outside the sandbox, where following that
+        # symlink would write among this machine's own files.
         if not any(str(parent) in links for parent in PurePosixPath(path).parents):
             with contextlib.suppress(OSError):
                 place(path).symlink_to(program)

@@ -1,4 +1,4 @@
-"""The failures of the services on the clients' path, and a rolling reboot of the hosts that run them."""
+"""Builds drills that break the services that writes depend on, such as proxies, and a rolling reboot of the hosts."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
 from outlast.sdk import FailureMode, UntestedItem
 
 _AWAY_S: Final = 4
-"""How many seconds a service or a host stays down if its loss shows at once. VRRP needs three adverts to react."""
+"""How many seconds a service or a host stays down in a drill that need not wait for a database failover.
+
+This is long enough for keepalived to move a virtual IP, which it does after three missed VRRP advertisements.
+"""
 _AFTER_S: Final = 3
 _TAKEOVER_ADVERTS: Final = 4
 _PLACES: Final = {"primary": "the primary's host", ENTRY_HOST: "the host that clients connect to"}
@@ -43,7 +46,9 @@ def postgres_starts_at_boot(stack: Stack) -> bool:
 
 
 class ServiceFailures:
-    """Derives the failures to test from the services on a stack's hosts. These drills allow a failover.
+    """Builds the failure drills for the proxies and other services on a cluster's hosts.
+
+    A failover during one of these drills is not an error.
 
     Args:
         catalog: The catalog that builds the drills.
@@ -86,9 +91,12 @@ class ServiceFailures:
         )
 
     def lone_proxy_loss(self, host: str) -> FailureMode | None:
-        """Return the power failure of a host without a database if it runs a proxy's only instance, or else None.
+        """Return a drill that powers off `host` if it runs the only instance of a proxy, or else None.
 
-        An outage is certain, so the drill has a short downtime limit, which shows it without waiting for the RTO.
+        `host` must be a host without a database.
+
+        An outage is certain. The drill sets a short downtime limit, so that it shows the outage without keeping the
+        host off for the user's entire RTO.
         """
         proxies = [service for service in self._services if service.is_lone_proxy and host in service.hosts]
         if not proxies:
@@ -133,9 +141,9 @@ class ServiceFailures:
         return {names.get(target, target) for target in targets}
 
     def _host_loss(self, target: str, title: str) -> FailureMode:
-        """Return the power failure of a host.
+        """Return a drill that powers off a host.
 
-        It lasts as long as a failover, since the host may run the primary too.
+        The host stays off for longer than a failover takes, because it may run the primary too.
         """
         away_s = self._catalog.failover_s + _AFTER_S
         failure = self._catalog.failure(

@@ -1,4 +1,4 @@
-"""Faults that a sealed host's service manager carries out: the stop of one service, and a clean shutdown."""
+"""Faults that use the service manager of a sandboxed lab host: stopping one service, and a clean shutdown."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 DRAIN_S: Final = 3.0
 """How many seconds a stopping pooler may wait for its clients before it is killed.
 
-The workload's clients never disconnect, and the unit would wait for 90 s.
+The workload's clients never disconnect, so without this limit the stop would last until systemd's 90 s timeout.
 """
 _POOLERS: Final = ("pgbouncer", "pgpool")
 _NEEDS_OWN_FILES: Final = "it requires a directory of your own files (--system DIR)"
@@ -56,7 +56,7 @@ class ServiceStop(Fault):
     params = (Param("process", "manager", "", "the program whose unit is stopped, such as pgbouncer"),)
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return a reason unless the cluster runs on sealed hosts, because only those have units."""
+        """Return a reason unless the lab runs the user's files on sandboxed hosts. Only those hosts have units."""
         return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -113,7 +113,7 @@ class HostShutdown(HostPowerOff):
     about = "stop a host's services in order and power it off, where your files run as written"
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return a reason unless the cluster runs on sealed hosts, because only those have units."""
+        """Return a reason unless the lab runs the user's files on sandboxed hosts. Only those hosts have units."""
         return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:

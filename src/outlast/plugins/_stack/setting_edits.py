@@ -1,4 +1,4 @@
-"""Finds the file edits that give a stack new settings, and verifies each edit by reading the stack again."""
+"""Finds the edits to the user's deployment files that apply new settings, and verifies them by rereading the files."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ from outlast.sdk import ClusterSpec, ConfigError
 
 
 def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return the diffs and generic steps that apply `settings`, whose keys are those of ``--set``.
+    """Return the diffs and the instructions that apply `settings`, whose keys are those of ``--set``.
+
+    The instructions are general: they contain no commands for particular hosts.
 
     Raises ConfigError if the settings are invalid for the cluster.
     """
@@ -50,7 +52,7 @@ def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[
 
 
 def _on_any_release(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
-    """Describe a stack regardless of its Patroni version. This removes the version from `stack`.
+    """Describe the cluster as if its Patroni version were unknown. This deletes that version from the hosts in `stack`.
 
     A fix may also upgrade Patroni, so a setting that the current release ignores must still count.
     """
@@ -60,7 +62,7 @@ def _on_any_release(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
 
 
 def _edited_stack(spec: ClusterSpec) -> Stack:
-    """Return the stack that a lab would run with the files of the active snapshot. Raises ConfigError."""
+    """Read the hosts' files again, with the in-memory edits in ``ACTIVE_SNAPSHOT`` applied. Raises ConfigError."""
     snapshot, facts, patch = ACTIVE_SNAPSHOT.get(), facts_of(spec), {}
     assert snapshot is not None
     for file, content in snapshot.contents.items():

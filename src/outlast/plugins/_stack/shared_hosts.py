@@ -1,4 +1,4 @@
-"""Separates several clusters that share one directory of hosts, so that each lab runs only its cluster's services."""
+"""Separates clusters whose hosts are in one deployment directory, so that a lab runs only one cluster's services."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def _names_of(stack: Stack, host: StackHost) -> frozenset[str]:
 
 
 def keep_only(stack: Stack, own: Group, groups: Sequence[Group]) -> None:
-    """Remove from a stack the hosts and services that serve only clusters other than `own`."""
+    """Remove from `stack` the hosts and services that serve only clusters other than `own`."""
     kept: list[StackHost] = []
     for host, complete in zip(stack.hosts, with_units(stack).hosts, strict=True):
         services = configured_services(complete)

@@ -1,4 +1,4 @@
-"""Leaves out the services and scheduled jobs that take no part in a failover, such as chrony and backups."""
+"""Keeps a lab from running services and scheduled jobs that take no part in a failover, such as chrony and backups."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _CHANGES_CLUSTER: Final = re.compile(
 )
 _JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
 _IDLE_UNIT: Final = b"[Service]\nType=oneshot\nRemainAfterExit=on\n"
-"""A unit that does nothing, which replaces a service. Other units and scripts can still start it and wait for it."""
+"""The no-op unit that replaces a skipped service. Other units and scripts can still start it and wait for it."""
 
 
 def leave_out_side_services(stack: Stack) -> None:

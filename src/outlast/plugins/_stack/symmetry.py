@@ -1,4 +1,4 @@
-"""Decides whether a stack's nodes are interchangeable, so that it does not matter to a drill which is the primary.
+"""Decides whether a cluster's nodes are configured alike, so that a drill works the same whichever is the primary.
 
 Files are compared as text, so that settings that Outlast does not parse count too. In case of doubt, the nodes count as
 different, which only means that a lab cannot be reused.
@@ -67,7 +67,10 @@ def _is_mirrored(text: str, twin_text: str, swaps: Mapping[str, str]) -> bool:
 
 
 def _subnets(stack: Stack) -> Iterator[IPv4Network]:
-    """Yield the subnets in the files. A subnet can treat two nodes differently without naming them."""
+    """Yield the subnets that the configuration files mention.
+
+    A rule for a subnet, as in pg_hba.conf, can treat two nodes differently without naming either of them.
+    """
     texts = [file.text for host in stack.hosts for file in host.files.values()]
     if stack.live_settings:
         texts.append(stack.live_settings.text)

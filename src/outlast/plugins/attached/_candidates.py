@@ -1,7 +1,8 @@
 """Proves that standbys are streaming and caught up, before anything disrupts an attached cluster.
 
-Statistics are not proof: most are hidden without pg_monitor, and on an idle primary a standby that has stopped
-receiving shows no lag. So the primary commits an empty transaction, and a standby must replay it. Any user can do that.
+Replication statistics are not proof: most are hidden without pg_monitor, and on an idle primary a standby that has
+stopped receiving shows no lag. So the primary commits an empty transaction, and a standby must replay it. That test
+needs no special privileges.
 """
 
 from __future__ import annotations
@@ -42,7 +43,8 @@ class NoCandidateError(UnavailableError):
 
     def __init__(self, message: str, hint: str = HINT) -> None:
         super().__init__(message, hint=hint)
-        self.is_skippable = False  # otherwise a suite would skip every drill and pass
+        # If this error were skippable, a suite of drills would skip every drill and pass.
+        self.is_skippable = False
 
 
 @dataclass(slots=True)
@@ -51,12 +53,12 @@ class FailoverCandidates:
 
     Attributes:
         proven: The standbys that could take over, synchronous ones first.
-        failed: The reason for each standby that is unhealthy or failed the test.
-        excluded: The reason for each standby that is ruled out without being faulty, such as by its
-            configuration.
+        failed: The standbys that are faulty, such as by being unhealthy or behind in replay, each with the reason.
+        excluded: The standbys that are ruled out for another reason, such as their configuration, each with the
+            reason.
         barred: The nodes that the manager would not promote.
         manager_error: Why the manager could not be queried, or "".
-        problems: The host or watchdog errors that excluded each standby, by node.
+        problems: For each standby that is excluded because of errors on its host or in its watchdog, those errors.
     """
 
     proven: list[str] = field(default_factory=list)
@@ -73,7 +75,7 @@ class FailoverCandidates:
         return " ".join(dict.fromkeys(corrections)) or HINT
 
     def rule_out(self, name: str, problems: Sequence[FactProblem]) -> None:
-        """Exclude a standby because of some errors, in addition to any earlier ones."""
+        """Add ``problems`` to the errors that keep a standby from taking over, and mark the standby as excluded."""
         own = self.problems.setdefault(name, [])
         own += problems
         summaries = dict.fromkeys(problem.text("summary") for problem in own)
@@ -81,7 +83,7 @@ class FailoverCandidates:
 
     @property
     def is_any_choice_safe(self) -> bool:
-        """Whether every standby that the manager might promote is proven."""
+        """Whether every standby that the manager might promote has passed the checks, and so could take over."""
         return self.failed.keys() | self.excluded.keys() <= self.barred
 
     def refusal(self, target: str | None = None, hit: Collection[str] = ()) -> str:
@@ -106,12 +108,14 @@ class FailoverCandidates:
 async def find_candidates(
     cluster: AttachedServers, view: ClusterView, *, promotes: bool = True, loses_host: bool = False
 ) -> FailoverCandidates:
-    """Test the standbys in a fresh view of the cluster. This waits up to REPLAY_S for one that is behind.
+    """Return which standbys could take over from the primary. ``view`` must show the cluster's current state.
+
+    This waits up to REPLAY_S for a standby that is behind.
 
     Args:
-        promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also
-            counts, because the manager has time to make it synchronous. A standby with an error in
-            ``cluster.node_hosts`` then counts too.
+        promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also counts,
+            because the manager has time to make it synchronous. The errors found on a standby's machine
+            (``cluster.node_hosts``) are then ignored too.
         loses_host: Whether the action takes away the primary's entire machine.
     """
     found = FailoverCandidates()
@@ -157,7 +161,8 @@ async def has_known_error(cluster: AttachedServers) -> bool:
     if cluster.node_hosts and any(problem.is_error for problem in cluster.node_hosts.problems):
         return True
     if manager := eligibility_reporter(cluster):
-        with contextlib.suppress(psycopg.Error, OSError):  # find_candidates reports it before the fault
+        # A failed query can be ignored here, because find_candidates reports it before a fault is injected.
+        with contextlib.suppress(psycopg.Error, OSError):
             return bool((await manager.eligibility(cluster.attached.nodes)).watchdog_failed)
     return False
 

@@ -1,7 +1,7 @@
 """Observes the machines of an attached cluster's nodes, with the checks that ``outlast collect`` uses.
 
-A machine is observed only after its agent has proved that the node's server runs there. The facts are labelled with the
-node's name instead of the machine's.
+A machine is observed only after Outlast's agent on it has proved that the node's server runs there. The facts are
+labelled with the node's name instead of the machine's.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ from outlast.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 180.0
 _ABOUT_ALL_HOSTS: Final = ("standby-barred", "service-unused", "virtual-address-absent")
-"""The rules that report that no host has something. They apply only if the facts of every node are known."""
+"""The rules that draw a conclusion from all hosts together, such as that no host holds the virtual IP.
+
+They apply only if every node's machine was observed.
+"""
 
 
 @dataclass(slots=True)
@@ -43,7 +46,10 @@ class NodeHosts:
 
 
 async def observe_nodes(machines: Machines, nodes: Sequence[str], *, node_count: int) -> NodeHosts:
-    """Observe the machines of some nodes that have ``via``. This changes nothing, and contacts no other machine.
+    """Inspect the machines of ``nodes``, and return the facts and problems that were found.
+
+    Each node must have ``via``, the setting that says how to reach its machine. This changes nothing, and contacts no
+    other machine.
 
     Args:
         node_count: How many nodes the cluster has.
@@ -125,7 +131,8 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
         raise HostError("its PostgreSQL is not among the processes that ps lists")
     if not (host.service("patroni") or host.service("repmgrd")):
         for other in others:
-            # Give up on this host: if the removed manager is really this node's, the checks would wrongly report none.
+            # The node seems to have no manager, but a manager was just removed as another cluster's. If it really is
+            # this node's, the checks would wrongly report a missing manager. So give up on this host.
             if other.fact.program != "postgres":
                 raise HostError(f"the {other.fact.program} on the machine may belong to another cluster")
     host.facts.processes = [service.fact for service in host.services]

@@ -1,4 +1,4 @@
-"""Copies the logs that an attached cluster's machines wrote during a run, and converts them to this machine's clock."""
+"""Copies the logs that an attached cluster's machines wrote during a run, with times converted to the local clock."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from outlast.units import NS_PER_S
 
 TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0
-"""The seconds of log to copy from before the run, because some log rules need the last line before it."""
+"""The seconds of log to copy from before the run, because some rules that interpret logs need the last earlier line."""
 _ZONE_STEP_S: Final = 900
 _JOURNAL_LINE: Final = re.compile(
     r"(?P<at>\d+\.\d+) \S+ (?P<program>[^\s\[:]+)(?:\[(?P<pid>\d+)\])?: (?P<text>.*)"
@@ -45,7 +45,7 @@ _UNIT_STATES: Final = {
     "Succeeded.": "inactive",
     "Started ": "active",
 }
-"""Maps the start of a systemd message to the unit state that the log rules match."""
+"""Maps the start of a systemd message to the unit state that it announces, for the rules that interpret logs."""
 _QUOTES_SQL: Final = re.compile(
     r"\b(?:STATEMENT|QUERY|CONTEXT):  |\b(?:statement|execute [^:]*|[Pp]arameters): "
     r"|\bDETAIL:  (?:Key \(|Failing row|Failed process was running|Process \d+)|\b(?:plan:|Query Text:)"
@@ -64,7 +64,7 @@ class _Sources:
     """The log sources of one machine.
 
     Attributes:
-        programs: The agent's process selector for each log, by the log's name.
+        programs: For each log name, the string by which Outlast's agent on the machine finds the log's process.
         units: The name of the log for each systemd unit.
         files: The name of the log for each file path.
     """
@@ -88,7 +88,7 @@ class HostLogs:
         self._sources: dict[str, _Sources] = {}
 
     def files(self, host: str) -> dict[str, Path]:
-        """Return the copies that the last ``collect`` made."""
+        """Return the local copies of a host's logs that the last ``collect`` made, by log name."""
         return {path.stem: path for path in sorted((self._folder / host).glob("*.log"))}
 
     async def find_sources(self) -> None:
@@ -142,7 +142,9 @@ class HostLogs:
                 manager = self._attached.manager_program
                 programs |= {manager: f"{manager} of {directory}"} if manager else {}
                 programs.pop("postgres", None)
-                programs["postgresql"] = directory  # last, because it may write to its manager's log
+                # Add PostgreSQL last. It may write to its manager's log, and a shared log is named after the first
+                # program that uses it.
+                programs["postgresql"] = directory
             units = {
                 unit: name.replace("postgres", "postgresql") for name, unit in self._units.of(host).items()
             }
@@ -150,13 +152,15 @@ class HostLogs:
         sources, agent = self._sources[host], await self._machines.agent(host)
         for log, which in sources.programs.items():
             units, files = await agent.ask("log_sources", which=which)
-            # Keep only units named after the program: one that was started by hand may be in the unit of sshd or cron.
+            # Keep only units named after the program: a program that was started by hand may be in the unit of sshd
+            # or cron.
             sources.units = {unit: log for unit in units if log in unit} | sources.units
             sources.files = dict.fromkeys(files, log) | sources.files
         return sources
 
     async def _copy(self, host: str, since_ns: int, notes: list[str]) -> None:
-        with contextlib.suppress(HostError):  # detects a connection that a reboot has broken
+        # Query the machine first and ignore the answer. This detects a connection that a reboot has broken.
+        with contextlib.suppress(HostError):
             await self._machines.state(host)
         sources, agent = await self._find_sources(host), await self._machines.agent(host)
         ahead_s, _error_s = await agent.clock_offset()
@@ -196,7 +200,9 @@ class HostLogs:
 
 
 def _journal_lines(text: str, unit: str, log: str) -> Iterator[_Line]:
-    quoting: set[str] = set()  # PIDs in a quoted statement, whose lines are separate entries
+    # The PIDs that are in the middle of logging an SQL statement. The journal stores each line of the statement as a
+    # separate entry, and all of them must be dropped.
+    quoting: set[str] = set()
     for found in filter(None, map(_JOURNAL_LINE.match, text.splitlines())):
         at_s, message = float(found["at"]), found["text"]
         if _QUOTES_SQL.search(message) or (found["pid"] in quoting and not _SEVERITY.search(message)):
@@ -227,7 +233,8 @@ def _file_lines(text: str, written_s: float, log: str) -> list[_Line]:
 
 
 def _store(folder: Path, lines: list[_Line], ahead_s: float) -> None:
-    logs, cleaned = defaultdict(list), functools.cache(clean)  # most lines repeat
+    # Cache the cleaned text, because most lines repeat.
+    logs, cleaned = defaultdict(list), functools.cache(clean)
     for at_s, log, text in sorted(lines, key=lambda line: line[0]):
         if not _QUOTES_SQL.search(text):
             logs[log].append(

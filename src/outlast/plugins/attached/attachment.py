@@ -84,7 +84,7 @@ def over_ssh(attached: AttachedSpec, user: str) -> AttachedSpec:
 
 
 def unrecorded(attached: AttachedSpec) -> AttachedCluster:
-    """Return a cluster that can be queried, without creating a lab directory."""
+    """Return an object for querying the cluster's servers. Unlike ``attach``, this creates no lab directory."""
     lab = AttachedLab(lab_folder(attached.name), attached.host_names)
     return attached_cluster(lab, attached.cluster(), attached)
 
@@ -100,7 +100,8 @@ async def as_observed(found: AttachedSpec) -> AttachedSpec:
     )
     if not found.platform:
         return observed
-    # Discovery on a platform could not reach the manager, so ask it for the expected outage now.
+    # On a platform such as Kubernetes, discovery could not reach the cluster manager. So ask the manager now for the
+    # longest outage that its timeouts allow.
     for manager in cluster.witnesses:
         if isinstance(manager, HasOutageBound):
             with contextlib.suppress(OSError):  # attach reports a manager that does not answer
@@ -153,7 +154,8 @@ def store(folder: Path, attached: AttachedSpec) -> None:
 async def attached_briefly(attached: AttachedSpec, allow: Sequence[str]) -> AsyncIterator[AttachedCluster]:
     """Attach a cluster under a unique name for the duration of a with block. Raises what ``attach`` raises.
 
-    The lab is kept only if its schema could not be dropped, so that ``outlast detach`` can finish the job.
+    The lab is deleted afterwards, unless the schema that Outlast created for the workload is still in the database.
+    In that case the lab is kept, so that ``outlast detach`` can finish the job.
     """
     cluster = await attach(replace(attached, name=f"{attached.name[:30]}-{secrets.token_hex(3)}"), allow)
     try:
@@ -166,8 +168,9 @@ async def attached_briefly(attached: AttachedSpec, allow: Sequence[str]) -> Asyn
 async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], list[str]]:
     """Remove everything that Outlast's runs left on a cluster, and delete its lab.
 
-    Returns what was removed and what may remain. If a schema that this lab created cannot be dropped, or a
-    hook's fault cannot be healed, this raises ClusterError and keeps the lab, unless ``force`` is set.
+    Returns two lists: what was removed, and what may remain. Unless ``force`` is set, this raises ClusterError and
+    keeps the lab in two cases: the schema that this lab created cannot be dropped, or a fault that was injected by
+    the user's own command (a hook) cannot be healed.
     """
     removed: list[str] = []
     unchecked: list[str] = []
@@ -176,7 +179,8 @@ async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], l
         if cluster.attached.faults:
             await machines.open(recover=True)
             await machines.close()
-        if HERE in machines.problems and not force:  # deleting the lab would delete the fault's journal
+        # Keep the lab while a hook's fault is not healed: the lab's directory holds the record of how to undo it.
+        if HERE in machines.problems and not force:
             raise ClusterError(
                 f"cannot heal a fault that a hook injected: {machines.problems[HERE]}", hint=_FORCE
             )
@@ -196,7 +200,10 @@ async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], l
 
 
 async def _with_scope(cluster: AttachedCluster) -> AttachedSpec:
-    """Return the spec with the manager's cluster name (scope) pinned. Warn if the manager cannot be used."""
+    """Return the spec with ``scope`` set to the cluster's name in its manager, unless it is already set.
+
+    If the manager cannot be reached or manages other servers, log a warning and return the spec unchanged.
+    """
     attached = cluster.attached
     if isinstance(cluster, ManagedCluster):
         try:

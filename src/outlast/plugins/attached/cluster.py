@@ -1,6 +1,6 @@
 """The servers of an attached cluster, reached over the network with the user's own role.
 
-``guarded.py`` adds the safety rules and the manager, and builds the cluster that runs use.
+``guarded.py`` adds the safety rules and the manager, and builds the cluster object that is used during a run.
 """
 
 from __future__ import annotations
@@ -51,16 +51,20 @@ class AttachedServers(FeaturedServers):
         attached: The user's description of the cluster.
         has_schema: Whether a session has created the workload's schema.
         load_options: The connection options that confine a connection to that schema.
-        route_options: The subset of those options that the clients' route passes on to the server.
-        route_refusal: Why the route's connections are not confined to the schema, or "". Statements must then
-            name the schema.
+        route_options: The subset of ``load_options`` that reaches the server through the clients' connection string,
+            which may lead through a pooler. It is None until that has been tested.
+        route_refusal: Why the clients' connections are not confined to the schema, or "". Statements must then name
+            the schema.
     """
 
     _features_wait_s = RETRY_WAIT_S
     relayed_timeouts: tuple[str, ...] | None = None
-    """If all connections go through a relay, the client timeouts that still work. Otherwise None."""
+    """The names of the client timeouts that still work when all connections go through a forwarding process (a relay).
+
+    It is None if the connections do not all go through a relay.
+    """
     _needs_candidate = True
-    """Whether a fault requires a standby that could take over. It is off for a scratch copy of a single server."""
+    """Whether a fault requires a standby that could take over. It is off for a temporary copy with one server."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab
@@ -83,7 +87,7 @@ class AttachedServers(FeaturedServers):
         self.host_versions: Mapping[str, str] = {}
         """The versions of the hosts' programs, if an assessment has read them."""
         self.sound_hosts: NodeHosts | None = None
-        """The ``node_hosts`` of an earlier run of the same assessment, kept for reuse if they showed no error."""
+        """The ``node_hosts`` of an earlier run of this assessment, if they had no error. Reusing them saves time."""
 
     @cached_property
     def identity(self) -> IdentityCheck:
@@ -93,7 +97,7 @@ class AttachedServers(FeaturedServers):
 
     @cached_property
     def machines(self) -> Machines:
-        """The agents on the cluster's machines. A session starts and stops them."""
+        """Outlast's agent processes on the cluster's machines. ``session.py`` starts and stops them."""
         # imported lazily: read-only use needs no agents
         from outlast.plugins.attached.machines import Machines
 
@@ -120,11 +124,11 @@ class AttachedServers(FeaturedServers):
         """Move Outlast's own connection off the machines of these nodes, before a fault that may hit them."""
 
     def denied(self, action: str) -> str | None:
-        """Return why the cluster's platform does not permit a fault or a switchover, if that is known."""
+        """Return why the platform, such as Kubernetes, does not permit a fault or a switchover, if that is known."""
         return None
 
     def own_fault(self, kind: Fault) -> Fault | None:
-        """Return the platform's own implementation of a fault, or None if it has none."""
+        """Return the implementation of a fault for the cluster's platform, such as Kubernetes, or else None."""
         return None
 
     def params(self, node: AttachedNode) -> dict[str, str]:
@@ -147,13 +151,13 @@ class AttachedServers(FeaturedServers):
         """Probe all servers concurrently. The result for an unreachable server holds the error."""
         await self.reach()
         nodes = self.attached.nodes
-        # Allow a longer connect timeout through a relay: it can be slow on a busy machine, and it detects a dead server
-        # by itself.
+        # Allow a longer connect timeout if a relay forwards the connections. A relay can be slow on a busy machine,
+        # and it detects a dead server by itself.
         wait = {} if self.relayed_timeouts is None else {"connect_timeout": str(int(LOOK_TIMEOUT_S))}
         return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Read the synchronous mode into ``sync`` and the specs.
+        """Read the cluster's synchronous replication mode, and store it in ``sync``, ``attached`` and ``spec``.
 
         Args:
             seen: Fresh probe results, to avoid probing the servers again.
@@ -170,7 +174,7 @@ class AttachedServers(FeaturedServers):
             )
 
     def _sync_manager(self) -> object:
-        """Return the client that may know the synchronous replication policy, or None."""
+        """Return a client for the cluster manager, which may know the synchronous replication policy, or None."""
         attachment = self.attached.attachment
         return attachment and attachment.manager(self.reached().access)
 
@@ -225,7 +229,10 @@ class AttachedServers(FeaturedServers):
         """Do nothing: Outlast does not start the servers of an attached cluster."""
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the clients' routes: the user's ``clients`` connection string, or else a list of all nodes."""
+        """Return a connection string for each server role that a client can ask for.
+
+        Each is based on the user's ``clients`` connection string if there is one, and otherwise lists all nodes.
+        """
         nodes = self.reached().nodes
         hosts = ",".join(node.host for node in nodes), ",".join(str(node.port) for node in nodes)
         usual: dict[str, str | int] = {
@@ -238,13 +245,15 @@ class AttachedServers(FeaturedServers):
         routes = []
         for role, wish in ROLES.items():
             params = usual
-            # Use a platform's Service only for the primary's route, because it never leads to a standby.
+            # On Kubernetes, ``reached().clients`` may be the primary's Service. Use it only for the primary's route,
+            # because it never leads to a standby.
             if own := self.reached().clients if role is Role.PRIMARY else self.attached.clients:
                 params = {key: value for key, value in usual.items() if key not in ("host", "port")}
                 params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
             dsn = make_conninfo("", **params | options)
-            # Do not add target_session_attrs to an entry point that was discovered over SSH. PgBouncer can keep
-            # reporting a promoted server as a standby, which would lock out only the clients that ask for a primary.
+            # Do not add target_session_attrs to the primary's route if the clients' address was discovered over SSH,
+            # because it may lead through PgBouncer. PgBouncer can keep reporting a promoted server as a standby,
+            # which would lock out only the clients that ask for a primary.
             if not (own and self.attached.hosts and role is Role.PRIMARY):
                 dsn = make_conninfo(dsn, target_session_attrs=wish)
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))

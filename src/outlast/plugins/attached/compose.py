@@ -36,7 +36,8 @@ SUPERUSERS: Final = {
 }
 """The environment variables from which images take a password, each with the variable for its user name.
 
-Earlier entries take precedence, and the managers' own variables come before all of these.
+Earlier entries take precedence. A cluster manager's own variables, such as Patroni's, take precedence over all of
+these.
 """
 
 CONNECT_TIMEOUT_S: Final = 1.0

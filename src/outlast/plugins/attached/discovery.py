@@ -92,7 +92,10 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
 
 
 async def discover_on_platform(sources: Sequence[str], request: PlatformRequest) -> AttachedSpec | None:
-    """Discover the cluster at a platform URL, or return None if no source is one. Raises OutlastError."""
+    """Discover the cluster at a platform URL such as ``k8s://``, or return None if no source is such a URL.
+
+    Raises OutlastError.
+    """
     for source in sources:
         if platform := platform_of(source):
             if len(sources) > 1:
@@ -119,8 +122,8 @@ def _server_dsns(found: _Findings) -> dict[str, str]:
 
 async def _settle_identity(found: _Findings) -> None:
     """Keep only the members of the servers' own cluster, and record its identifiers. Raises ClusterError."""
-    # Behind a proxy, identify the cluster through the proxy. From this machine, the addresses that the proxy lists may
-    # lead to a different cluster.
+    # If the user gave a proxy's address, read the cluster's identity through the proxy. The server addresses that the
+    # proxy lists may lead to a different cluster when they are used from this machine.
     servers, _silent = await identify_all({"": found.clients} if found.clients else _server_dsns(found))
     system_ids = {server.system_id for server in servers.values()} - {""}
     if any(member.scope for member in found.members):
@@ -149,7 +152,10 @@ async def _settle_identity(found: _Findings) -> None:
 
 
 async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
-    """Add the nodes that the endpoint at ``dsn`` lists. Return whether it is a proxy rather than a server."""
+    """Ask the endpoint at ``dsn`` for a manager's list of nodes, and add them to ``found`` unless it has members.
+
+    Return True if the endpoint turned out to be a proxy rather than a PostgreSQL server.
+    """
     if found.members:
         return False
     with contextlib.suppress(psycopg.Error, OSError):  # a dead server is reported later
@@ -166,9 +172,11 @@ async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
 async def _prefer_listed(found: _Findings) -> None:
     """Use the manager's member list instead of the discovered servers, if at least as many members respond.
 
-    Discovery from a standby does not find its siblings, and a virtual IP or a balancer only looks like the
-    primary. One of the discovered servers must be among the members, because a clone's copy of the manager's
-    tables lists the original cluster's nodes.
+    The member list is more reliable: querying a standby does not reveal the other standbys, and a virtual IP or a
+    load balancer can be mistaken for the primary.
+
+    The list is used only if it includes one of the discovered servers. A cloned cluster has a copy of the manager's
+    tables, and those still list the original cluster's nodes.
     """
     seen = (
         {(node.address, node.port) for node in found.cluster.nodes if node.port} if found.cluster else set()
@@ -264,10 +272,10 @@ def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
 
 
 def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[ListedMember]) -> str:
-    """Return a member's API URL, or "" if both the server and the manager were reached through forwarded ports.
+    """Return a member's API URL, or "" if that URL may not lead to the member from this machine.
 
-    In that case, the addresses that the manager reports belong to another network. From this machine, they may lead to
-    other hosts.
+    That is the case if the server and some member's API were reached on localhost, through forwarded ports, but this
+    member's URL is not local. The URL then belongs to another network, and from here it may lead to another host.
     """
     forwarded = [
         member.api for member in listed if member.api and is_local(urlsplit(member.api).hostname or "")

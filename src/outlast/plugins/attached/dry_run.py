@@ -1,4 +1,7 @@
-"""Describes what a drill would do to an attached cluster. It starts agents for inspection but changes nothing."""
+"""Describes what a drill would do to an attached cluster.
+
+This may start Outlast's agent on the cluster's machines to inspect them, but it changes nothing.
+"""
 
 from __future__ import annotations
 

@@ -52,14 +52,17 @@ async def update_file(
 ) -> tuple[AttachedSpec, list[str]]:
     """Merge a discovered cluster into its existing file. Return the cluster to attach, and notes for the user.
 
-    Discovery grants no permissions: the result keeps only the file's ``allow`` entries that the lab already has. Raises
-    ConfigError, and leaves the file unchanged, if it is not a cluster file for the same cluster.
+    Discovering a cluster again never grants new permissions. The result keeps an ``allow`` entry of the file only if
+    the cluster is already attached with that entry.
+
+    Raises ConfigError, and leaves the file unchanged, if the file does not describe the same cluster.
     """
     old = _read(path)
     lab = _lab(old.name)
     _require_same(path, old, found, lab)
     notes: list[str] = []
-    if found.platform:  # the platform's discovery has already merged the user's edits
+    # Discovery on a platform such as Kubernetes has already merged the user's edits into ``found``.
+    if found.platform:
         merged = amended(found, system_id=found.system_id or old.system_id, **_outage(old, found, notes))
         if gone := {node.name for node in old.nodes} - {node.name for node in found.nodes}:
             notes.append(f"removed nodes that no longer exist from the file: {', '.join(sorted(gone))}")
@@ -105,8 +108,9 @@ def _places(attached: AttachedSpec) -> set[tuple[str, int]]:
 def _require_same(path: Path, old: AttachedSpec, found: AttachedSpec, lab: AttachedSpec | None) -> None:
     """Raise ConfigError unless the file describes the discovered cluster.
 
-    The known identifiers must match. A clone has the same ones, so the two must also share a node address,
-    unless the cluster runs on a platform.
+    The system identifier and the manager's cluster name (scope) must match, where both sides know them. A clone has
+    the same identifiers, so the file and the discovered cluster must also share a node address. That is not required
+    on a platform such as Kubernetes.
     """
     known = old.system_id or (lab.system_id if lab and _places(lab) & _places(old) else "")
     if known and found.system_id and known != found.system_id:
@@ -133,8 +137,8 @@ def _changes(
         "compose": found.compose or old.compose,
         "clients": old.clients or found.clients,
         "connection": {
-            # A new address may come from a manager and not from the user, so keep the restrictions that
-            # discovery sets on authentication.
+            # A new address may come from a manager and not from the user. In that case, add the connection options
+            # that discovery chose, which forbid sending a cleartext password to it.
             **(found.connection if found.compose or _places(found) - _places(old) else {}),
             **old.connection,
             **{key: value for key, value in found.connection.items() if stated.states(key, value)},
@@ -202,7 +206,10 @@ def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[st
 
 
 def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ...]:
-    """Return the file's nodes and the new ones, with the API URLs that a spec with a manager requires."""
+    """Return the file's nodes with missing API URLs filled in from discovery, followed by the new nodes.
+
+    A spec that names a manager is not valid without those URLs.
+    """
     pairs = [(node, _counterpart(node, found.nodes, old.nodes)) for node in old.nodes]
     matched = [new for _, new in pairs if new]
     names = {node.name for node in old.nodes}
@@ -215,7 +222,11 @@ def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ..
 def _counterpart(
     node: AttachedNode, found: Collection[AttachedNode], old: Collection[AttachedNode]
 ) -> AttachedNode | None:
-    """Return the discovered server at a node's address, or else the one with its name at a new address."""
+    """Return the discovered server that corresponds to a node in the file, or None.
+
+    A server at the node's address is preferred. Otherwise it is a server that has the node's name and an address that
+    is not in the file.
+    """
     taken = {(node.host, node.port) for node in old}
     at_address = (
         candidate for candidate in found if (candidate.host, candidate.port) == (node.host, node.port)
@@ -257,7 +268,10 @@ async def _nodes(
 
 
 def _rewrite(path: Path, old: AttachedSpec, new: AttachedSpec) -> None:
-    """Change the keys that differ, and keep the rest of the text, the file's mode, and a symbolic link to it."""
+    """Update the keys of the cluster file that differ between ``old`` and ``new``.
+
+    The rest of the text and the file's mode are kept. If ``path`` is a symlink, its target is updated.
+    """
     if old == new:
         return
     if path.suffix in (".json", ".toml"):

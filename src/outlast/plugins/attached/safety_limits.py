@@ -44,10 +44,13 @@ _LAST_HEAL_S: Final = 5.0
 
 
 def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = None) -> DrillSpec:
-    """Return the drill with each workload capped at limits.rate. Raises UnavailableError if it may not run.
+    """Return the drill with each workload's rate capped at ``limits.rate``.
+
+    Raises UnavailableError if the drill is not allowed on this attached cluster.
 
     Args:
-        cluster: If given, the connection probe and the clients pinned to its nodes count towards the rate.
+        cluster: If given, each workload's cap is lowered to leave room for Outlast's other clients: those that stay
+            connected to one node each, and the one that keeps opening new connections to test them.
     """
     attached.require("load")
     limits = attached.limits
@@ -120,7 +123,10 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:
-    """Check the tunnels. This is separate from ``_watch``, whose queries block while a relay is replaced."""
+    """Keep checking Outlast's own tunnels to the cluster, and raise AbortedError if one has failed.
+
+    This is a separate task from ``_watch``, whose queries block while a broken tunnel is being replaced.
+    """
     while True:
         _check_tunnels(cluster, since_ns)
         await asyncio.sleep(EVERY_S)
@@ -142,7 +148,8 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
         if not any(worker.ok for worker in counts):
             loaded_ns = now_ns()
         load_s = seconds_between(loaded_ns, now_ns())
-        # Check the duration here too, because a fault that waits for the clients to recover prolongs the run.
+        # The planned duration was checked before the run. Check the actual duration too, because a fault that waits
+        # for the clients to recover prolongs the run.
         if limits.duration_s and load_s > limits.duration_s + _LAST_HEAL_S and journal.entries(cluster.lab):
             _hold("limits.duration", load_s, limits.duration_s)
         _hold(
@@ -150,7 +157,7 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
             sum(count.ok for count in counts) + probe.refreshed().commits,
             limits.operations,
         )
-        # Ignore the errors of pinned clients, because standbys refuse all of their writes.
+        # Ignore the errors of the clients that are pinned to one node, because on a standby all their writes fail.
         application = [worker for worker in counts if not is_probe_name(worker.worker)] or counts
         _hold("abort_when.errors", sum(count.fail + count.info for count in application), abort_when.errors)
         await check_alerts(abort_when)
@@ -170,7 +177,8 @@ def _hold(key: str, value: float, limit: float | None) -> None:
 async def _sample(cluster: AttachedServers, recordings: Path) -> list[tuple[float, float]]:
     """Return each node's schema size and replay lag.
 
-    This also records each server's start time, by which the recorded operations may identify the server.
+    This also saves which node has which PostgreSQL start time. A workload may record only that start time to identify
+    the server that ran an operation.
     """
     return await asyncio.gather(*(_usage(cluster, node.name, recordings) for node in cluster.spec.nodes))
 

@@ -1,4 +1,4 @@
-"""Rule definitions that several programs share. The check functions are in each program's own rule modules."""
+"""Review rules that apply to several programs. Each program's own rule modules hold the functions that check them."""
 
 from __future__ import annotations
 

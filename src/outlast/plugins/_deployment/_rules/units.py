@@ -25,7 +25,7 @@ _SHORT_STOP_S: Final = 10
 
 def _at(service: HostService, key: str, directive: Directive) -> FileSetting:
     origin = service.host.origin_of(directive.path)
-    # The lab also derives units from Compose files, and those units have no unit file to report.
+    # A unit that Outlast derived from a Compose file has no unit file, so give its setting no file name.
     is_unit_file = origin.endswith((".service", ".conf"))
     return FileSetting("unit", origin if is_unit_file else "", directive.line, (key,), directive.value)
 
@@ -66,7 +66,8 @@ def _daemons(deployment: Deployment) -> list[HostService]:
 def check_enabled(deployment: Deployment) -> Iterator[Problem]:
     """Report a program that is configured on a host, but that no enabled service starts.
 
-    The check needs one directory per host, because loose files do not show which services are enabled.
+    The check runs only if the user's files are arranged in one directory per host. Otherwise they do not show which
+    services are enabled.
     """
     stack = deployment.stack
     if not stack.is_by_host:

@@ -40,7 +40,7 @@ class FactProblem:
 
     @property
     def severity(self) -> Literal["error", "warning"]:
-        """The severity, with the same meaning as for a review finding."""
+        """The severity: "error" if the problem prevents a failover or loses commits, and otherwise "warning"."""
         return "error" if self.is_error else "warning"
 
     @property

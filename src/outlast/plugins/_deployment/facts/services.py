@@ -1,4 +1,4 @@
-"""Finds a host's units, and the processes of the cluster's programs."""
+"""Inspects a running host for the systemd units and processes of a cluster's programs, such as Patroni and etcd."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ class LiveService:
         started_s: The start time, in Unix time. For HAProxy, this is the start of the newest worker, because
             each reload starts a worker.
         texts: The text of each configuration file, by path.
-        scripts: The scripts that it runs, by path. ``observe_permissions`` fills this in.
+        scripts: The text of each script that the service runs, by path. ``observe_permissions`` fills this in.
     """
 
     access: MachineAccess
@@ -166,7 +166,11 @@ class LiveService:
         return parse(sources, HaproxyEnvironment(dict(self.variables))).sections
 
     async def ask(self, subject: str, script: str, arguments: Iterable[str] = ()) -> Records | None:
-        """Run a script as the service's user. On failure, record ``subject`` as unobserved and return None."""
+        """Run a shell script on the host as the service's user, and return its parsed output.
+
+        If that fails, add ``subject``, a description of what the script inspects, to the host's ``unobserved`` list
+        and return None.
+        """
         exports = "".join(
             f"export {name}={shlex.quote(value)}\n"
             for name, value in self.variables.items()
@@ -181,15 +185,15 @@ class LiveService:
 
 @dataclass(slots=True)
 class LiveHost:
-    """The working state for a host that is being observed.
+    """What is known about a host while it is being inspected, and how to run commands on it.
 
     Attributes:
         address_lines: The output of ``ip -o -4 addr``.
-        password_hashes: On the primary, the hashes of the roles that have sessions, for comparison with
-            PgBouncer's passwords.
+        password_hashes: On the primary, the password hashes of the database roles that have sessions, for comparison
+            with PgBouncer's passwords.
         node_name: The output of ``uname -n``.
         qualified_name: The fully qualified name if another host has the same short name, or else "".
-        contained: The programs that run in its containers, which are not observed.
+        contained: The cluster programs that run in containers on this host. Only their names are recorded.
     """
 
     access: MachineAccess
@@ -213,7 +217,7 @@ class LiveHost:
 
 
 async def survey(access: MachineAccess) -> LiveHost:
-    """Return a host with its units and processes. Raises HostError."""
+    """Inspect a host, and return it with its cluster programs' units, processes and files. Raises HostError."""
     records = await ask(access, _SURVEY)
     found = records["fact"]
     name = found.get("name", "").strip().partition(".")[0]
@@ -313,7 +317,8 @@ def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]
         started = re.search(r"path=\S*/(\S+)", shown.get("ExecStart", ""))
         stem = re.sub(r"[-@]?\d.*|@.*", "", name)
         named = [_PROGRAMS[word] for word in (started[1] if started else "", stem) if word in _PROGRAMS]
-        # PostgreSQL comes last, because the unit's real program, such as Patroni, may have started it.
+        # The first entry becomes the unit's program. Among the unit's processes, sort PostgreSQL last, because it may
+        # only be a child of the real program, such as Patroni.
         programs = [*named, *sorted(own, key=lambda program: program == "postgres"), ""]
         yield UnitFact(
             name,

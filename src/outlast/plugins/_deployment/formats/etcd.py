@@ -81,7 +81,8 @@ def read_statements(source: Source) -> dict[str, FileSetting]:
         if key.startswith("-"):
             flags[option_name(key)] = setting
             continue
-        # Only literal values are substituted, because nested references could grow without limit.
+        # Remember a variable for later substitution only if its value refers to no other variable, because nested
+        # references could grow without limit.
         if "$" not in statement.value:
             variables[key] = value
         if key.startswith("ETCD_"):

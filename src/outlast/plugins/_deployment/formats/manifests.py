@@ -82,7 +82,7 @@ class ManifestResource:
     def data(self) -> dict[str, Any]:
         """The resource's content as JSON data.
 
-        YAML aliases share objects, so copy it through JSON before changing it.
+        YAML aliases share objects, so make a deep copy with a JSON round trip before changing the result.
         """
         return dict(self._root.value)
 
@@ -271,8 +271,8 @@ def with_resource_values(text: str, resource: ManifestResource, values: Mapping[
         values: The new values, by their path in the resource. Missing sections are added.
 
     Raises:
-        NotEditableError: A value cannot be set in place, or not without changing another one through an
-            alias.
+        NotEditableError: A value cannot be edited in the text, or the edit would also change another value through a
+            YAML alias.
     """
     document = resource.document
     if not text.startswith(document.text, document.start):

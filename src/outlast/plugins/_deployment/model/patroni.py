@@ -1,4 +1,4 @@
-"""A Patroni cluster: each node's own configuration, the dynamic one, and the servers that result from both.
+"""Models a Patroni cluster: the local and dynamic configurations, and the PostgreSQL settings that result from them.
 
 Source: Patroni's config.py; ha.py, bootstrap; and postgresql/config.py, write_postgresql_conf and replace_pg_hba.
 """
@@ -39,7 +39,7 @@ _MAY_ADD_RULES: Final = (
     "bootstrap.post_bootstrap",
     "postgresql.config_dir",
 )
-"""The settings with which pg_hba.conf may hold more than initdb's rules and ``bootstrap.pg_hba``."""
+"""If any of these settings is present, pg_hba.conf may hold more than initdb's rules and ``bootstrap.pg_hba``."""
 
 
 @dataclass(eq=False, slots=True, kw_only=True)
@@ -47,8 +47,9 @@ class PatroniNode(DatabaseNode):
     """A server that Patroni manages.
 
     Attributes:
-        dynamic: The live dynamic settings, if they were given. Otherwise the node's ``bootstrap.dcs`` if the
-            node can create the cluster, or else that of a node that can.
+        dynamic: Patroni's dynamic configuration. This is the output of ``patronictl show-config``, if the user gave
+            it. Otherwise it is this node's ``bootstrap.dcs``, or another node's if this node cannot create the
+            cluster.
         postgresql: The effective ``postgresql`` section.
         files: The node's postgresql.conf and pg_hba.conf, without Patroni's settings.
     """
@@ -99,8 +100,10 @@ class PatroniDeployment:
     Attributes:
         services: All Patroni services.
         configured: One service for each of the user's configuration files.
-        loose_variables: The names of the variables that may override a loose file.
-        container_variables: The variables that certainly override a loose file, by the path of that file.
+        loose_variables: The names of the ``PATRONI_*`` variables that the user's files mention, when the files are
+            not arranged by host. Such a variable may override any node's configuration file.
+        container_variables: The variables that a Compose project sets for a node's container, by the path of the
+            Patroni configuration file that they override.
     """
 
     stack: Stack
@@ -117,11 +120,18 @@ class PatroniDeployment:
 
     @cached_property
     def dynamic(self) -> PatroniDynamicConfig:
-        """The dynamic configuration: the live settings, or else ``bootstrap.dcs`` of the bootstrapping node."""
+        """Patroni's dynamic configuration.
+
+        This is the output of ``patronictl show-config`` if the user gave it, or else the ``bootstrap.dcs`` of the
+        node that creates the cluster.
+        """
         return self.dynamic_in(self.oldest_version)
 
     def dynamic_in(self, version: str) -> PatroniDynamicConfig:
-        """Return ``dynamic`` as a given release of Patroni reads it, or the newest for "". Raises ConfigError."""
+        """Return the dynamic configuration as Patroni ``version`` reads it. Raises ConfigError.
+
+        An empty ``version`` means the newest release.
+        """
         if self.stack.live_settings:
             return PatroniDynamicConfig(self._read_live(), version)
         members = [replace(member, version=version) for member in self.members.values()]
@@ -176,8 +186,8 @@ class PatroniDeployment:
     def _written_settings(self, service: HostService) -> FileSettings:
         """Return a node's settings as the user wrote them, with the overrides from its variables.
 
-        Among loose files, only a Compose project shows which node a variable is for. A setting that any other
-        variable may override is marked as unknown.
+        If the user's files are not arranged by host, only a Compose project shows which node a variable is for. Any
+        other variable may or may not apply to this node, so the setting that it would override is marked as unknown.
         """
         variables = [variable for variable in _variables(service) if variable.file and self.stack.is_by_host]
         variables += self.container_variables.get(service.host.origin_of(service.config), ())
@@ -237,7 +247,10 @@ class PatroniDeployment:
 
 
 def founding_seed(group: Sequence[PatroniLocalConfig]) -> FileSettings:
-    """Return the ``bootstrap.dcs`` of the first node that can create the cluster, or else of the first that has one."""
+    """Return the ``bootstrap.dcs`` of the first node that can create the cluster.
+
+    If no node can, use the first node that has this section.
+    """
     founders = [local for local in group if local.can_bootstrap] or [
         local for local in group if local.seed.root
     ]
@@ -247,8 +260,8 @@ def founding_seed(group: Sequence[PatroniLocalConfig]) -> FileSettings:
 def _seed_for(local: PatroniLocalConfig, group: Sequence[PatroniLocalConfig]) -> FileSettings:
     """Return the ``bootstrap.dcs`` with which a node is reviewed.
 
-    A value that differs from the first bootstrapping node's value is marked as uncertain, because it may
-    never apply.
+    Only the section of the node that creates the cluster takes effect. So a value is marked as uncertain if it
+    differs from the value on the first node that can create the cluster.
     """
     first = founding_seed(group)
     if not local.can_bootstrap:

@@ -27,7 +27,7 @@ OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
 """The earliest and latest time, in seconds, at which a lost node's pods become unready by Kubernetes's defaults."""
 STATUS_TIMEOUT_S: Final = 30
-"""The seconds that the operator waits for an unreachable instance when it polls all instances before a step."""
+"""How many seconds the operator waits for an unreachable instance. It polls all instances before it acts."""
 PROMOTION_S: Final = 15
 """The seconds from the operator's decision until the Service routes to the new primary, excluding the lease wait."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
@@ -161,7 +161,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def missing_budget(self) -> FileSetting | None:
-        """``spec.enablePDB`` if it turns the disruption budget off, or else None. The setting exists from 1.23."""
+        """``spec.enablePDB`` (added in 1.23) if it turns the disruption budget off, or else None."""
         return (
             None
             if self.values.switch("spec", "enablePDB", default=True)
@@ -170,7 +170,7 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def blocking_budget(self) -> FileSetting | None:
-        """``spec.instances`` if the disruption budget blocks the drain of a single instance, or else None.
+        """``spec.instances`` if the cluster has one instance and its disruption budget blocks a drain, or else None.
 
         The primary can be evicted only after a switchover, or in a maintenance window.
         """
@@ -218,7 +218,10 @@ class CloudNativeCluster(OperatedCluster):
 
     @property
     def smart_shutdown(self) -> StatedNumber:
-        """The seconds for which a stopping pod keeps serving its sessions. This is 0 unless ``stopDelay`` is longer."""
+        """The seconds for which a stopping pod keeps serving its sessions.
+
+        This is ``smartShutdownTimeout``, or 0 if ``stopDelay`` is not longer than that timeout.
+        """
         timeout = self._number("spec", "smartShutdownTimeout", default=180)
         is_skipped = (self.values.integer("spec", "stopDelay", default=0) or 1800) <= timeout.value
         return StatedNumber(timeout.at, 0) if is_skipped else timeout
@@ -274,9 +277,10 @@ class CloudNativeCluster(OperatedCluster):
     def unscheduled_archive(self) -> FileSetting | None:
         """The WAL archive's section if no ScheduledBackup takes base backups, or else None.
 
-        Any ScheduledBackup that may belong to this cluster counts. If the user passed only single files, the
-        result is None unless a ScheduledBackup with a wrong cluster name shows that the backups are among
-        those files.
+        Any ScheduledBackup that may belong to this cluster counts as taking them. If the user passed individual files
+        instead of a directory, the ScheduledBackup may be in a file that was not passed, so the result is None. The
+        exception is when the files include a ScheduledBackup with a wrong cluster name (``stray_backup``), which was
+        probably meant for this cluster.
         """
         if self.scheduled_backups or self.values.is_left_out or "ScheduledBackup" in self.unread_text:
             return None
@@ -326,7 +330,10 @@ class CloudNativeCluster(OperatedCluster):
         return [values for values in self.beside(kind) if PurePath(values.resource.file).parent == directory]
 
     def _possible_backups(self) -> list[ResourceValues]:
-        """Return the ScheduledBackups that may name this cluster, in any namespace, which an overlay may change."""
+        """Return the ScheduledBackups that may name this cluster.
+
+        Namespaces are ignored, because an overlay may change them.
+        """
         backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
         try:
             name = self.values.at(*_OWN_NAME).text
@@ -367,8 +374,8 @@ class CloudNativeCluster(OperatedCluster):
     def _shared_with(self, source: Path) -> FileSetting | None:
         """Return this cluster's ``serverName`` setting if it archives to the same place as the recovery ``source``.
 
-        In the source, the plugin's ``serverName`` defaults to this cluster's name, and the built-in
-        ``barmanObjectStore``'s defaults to the source's name.
+        If ``source`` sets no ``serverName``, the default depends on how it reads the archive. With the Barman plugin,
+        it is this cluster's name. With the built-in ``barmanObjectStore``, it is the name of ``source``.
         """
         values, plugin, section = self.values, (*source, "plugin"), (*source, "barmanObjectStore")
         theirs = None

@@ -1,4 +1,4 @@
-"""What the rules know about a cluster that an operator runs, whichever operator that is."""
+"""The interface through which review rules read a PostgreSQL cluster's manifests, whatever its Kubernetes operator."""
 
 from __future__ import annotations
 
@@ -70,8 +70,8 @@ class WalArchive:
     Attributes:
         at: The setting that the user would change to move the archive.
         place: The location as written, with any variables unexpanded. Two clusters collide if this is equal.
-        parts: The settings that make up the place, each with its resource.
-        is_certain: False if a Secret may choose another place.
+        parts: The settings that determine the location, each as a Kubernetes resource and a path in that resource.
+        is_certain: False if a Kubernetes Secret may override the location.
     """
 
     at: FileSetting
@@ -87,14 +87,18 @@ class WalArchive:
 
 @dataclass(eq=False)
 class OperatedCluster(ABC):
-    """A cluster that a Kubernetes operator runs. Its properties raise UnknownValueError and WrongTypeError.
+    """A cluster that a Kubernetes operator runs.
+
+    Its properties raise UnknownValueError if a template or an overlay may still change a value that they need, and
+    WrongTypeError if such a value has the wrong type.
 
     Attributes:
         values: The cluster's own resource.
         resources: All operator resources in the user's files.
         sources: The text of each file with such a resource.
         unread_text: The operator documents that could not be parsed, such as templates.
-        is_alone: Whether the user passed only single files, so that related resources may be in other files.
+        is_alone: Whether the user passed individual files and no directory. Related resources may then be in files
+            that the review has not seen.
         others: The other clusters in the files.
         rto_s: The longest downtime that the user accepts, or None.
     """
@@ -105,7 +109,7 @@ class OperatedCluster(ABC):
     PARAMETERS: ClassVar[Sequence[Path]]
     """The sections that hold PostgreSQL's parameters. The first section that sets a parameter takes precedence."""
     KEY_SECTIONS: ClassVar[Mapping[str, Path]]
-    """The section of each key that makes replication synchronous."""
+    """For each key that configures synchronous replication, the path of the manifest section where it belongs."""
     ADVICE: ClassVar[Mapping[str, str]]
     """The operator-specific advice that fills the placeholders in the rules' corrections."""
 
@@ -163,7 +167,7 @@ class OperatedCluster(ABC):
 
     @abstractmethod
     def poolers(self) -> Iterator[StatedNumber]:
-        """Yield the number of pods of each pooler for writes."""
+        """Yield the number of pods of each connection pooler that serves writes."""
 
     @property
     @abstractmethod
@@ -187,7 +191,7 @@ class OperatedCluster(ABC):
     @property
     @abstractmethod
     def missing_backup(self) -> FileSetting | None:
-        """The place where a backup would be configured, or None if the cluster has a backup."""
+        """The manifest setting in which to configure backups, or None if the cluster already has backups."""
 
     @property
     @abstractmethod
@@ -242,7 +246,10 @@ class OperatedCluster(ABC):
 
     @property
     def server_parameters(self) -> ServerParameters:
-        """The known PostgreSQL parameters, for the general PostgreSQL rules. Unknown values are skipped, not raised."""
+        """The PostgreSQL parameters, for the review rules that apply to any PostgreSQL server.
+
+        A parameter whose final value is unknown is left out, instead of raising UnknownValueError.
+        """
         settings = FileSettings(replace(self.values.place(*self.PARAMETERS[-1]), value=None))
         for stated in (found for section in self.PARAMETERS for found in self.values.known_below(*section)):
             name = str(stated.path[-1])

@@ -1,1 +1,1 @@
-"""Copies the configuration of running hosts over SSH into a directory of hosts."""
+"""Copies the configuration of running hosts over SSH into a local directory, with one subdirectory for each host."""

@@ -1,4 +1,7 @@
-"""Collects hosts into a directory, which is either complete or absent. The real secrets never reach the disk."""
+"""Copies the configuration of running hosts into a local directory, which is written completely or not at all.
+
+Secrets are replaced in memory, so the real ones never reach the disk.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,10 @@ from outlast.plugins._stack.loose.saving import DIFFERENCES
 async def collect_hosts(
     accesses: Sequence[MachineAccess], out: Path
 ) -> tuple[list[CollectedHost], list[str]]:
-    """Write the directory, and return the hosts and what the user should check. Raises ConfigError or HostError."""
+    """Copy the hosts' configuration into the new directory `out`.
+
+    Return the hosts, and notes on what the user should check. Raises ConfigError or HostError.
+    """
     if os.path.lexists(out):
         raise ConfigError(f"{out} already exists", hint="name a new directory with --out")
     try:

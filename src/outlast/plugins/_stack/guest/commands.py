@@ -1,4 +1,6 @@
-"""Implements sudo, systemctl and the other commands that ``client.py`` sends to a host's init process.
+"""Implements sudo, systemctl and similar commands for a sandboxed lab host.
+
+On such a host these commands are ``client.py``, which forwards them to the init process, where this module runs.
 
 sudo and su check no permissions.
 """
@@ -40,7 +42,7 @@ _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 
 def power_cycle(*, reboots: bool) -> NoReturn:
     """Power off or reset the host at once. Its network links go down first, so no peer sees a connection close."""
-    # Imported here, like the next module, because most boots never need them.
+    # These two modules are imported here, because most boots never need them.
     from outlast.net.rtnetlink import RtNetlink
     from outlast.plugins._stack.guest.firmware import RESET_STATUS
 
@@ -68,7 +70,8 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
                 return await processes.exit_of(
                     processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~"))
                 )
-            case "systemctl" | "service":  # the job is shielded, because it may stop its own caller
+            # Shield the command from cancellation, because it may stop the service that called it.
+            case "systemctl" | "service":
                 words = arguments if name == "systemctl" else arguments[::-1]
                 status, text = await asyncio.shield(_systemctl(manager, words))
                 os.write(caller.streams[1], b"" if {"-q", "--quiet"} & set(words) else text.encode())

@@ -1,4 +1,4 @@
-"""Boots a sealed host, writes its logs, and boots it again after a reset.
+"""Boots a sandboxed lab host, writes its logs, and boots it again after a reset.
 
 This code runs outside the sandbox, so the host's programs cannot alter the logs.
 """
@@ -40,7 +40,7 @@ _OF_POSTGRESQL: Final = re.compile(r"\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|H
 
 
 def main() -> int:
-    """Run the host whose directory is the current one, until it is halted or cannot boot."""
+    """Run the lab host whose files are in the working directory, until the host is halted or cannot boot."""
     plan: SealPlan = json.loads(Path(PLAN).read_text())
     while True:
         with Path(BOOTS).open("ab") as boots:

@@ -1,4 +1,4 @@
-"""Builds a stack from *loose* files: configuration files that are not arranged in a directory for each host.
+"""Builds a cluster's hosts from *loose* files: configuration files that are not arranged in a directory for each host.
 
 Each file is assigned to a host by the names and addresses in it. No name is resolved and no host is contacted.
 """
@@ -30,9 +30,9 @@ _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": 
 
 
 def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = False) -> Stack:
-    """Return the hosts that a cluster's loose files describe. Raises ConfigError.
+    """Infer a cluster's hosts from configuration files that are not arranged by host. Raises ConfigError.
 
-    `for_review` truncates very large files.
+    If `for_review` is set, only the start of a very large file is read.
     """
     stack = Stack(origin)
     files = gather(stack, cluster, for_review=for_review)
@@ -145,7 +145,10 @@ def _named_by(
 
 
 def _finish_network(site: LooseSite) -> None:
-    """Add the client, and widen each subnet that cannot be a /24."""
+    """Give the lab's client host an address, and widen subnets where necessary.
+
+    A subnet is widened if an address in use would be its network or broadcast address, such as 10.0.0.255 in a /24.
+    """
     stack = site.stack
     client = IPv4Interface(f"{stack.names.setdefault(CLIENT, site.free_address())}/24")
     stack.differ(

@@ -1,4 +1,7 @@
-"""Places the files of etcd, Consul and ZooKeeper, or supplies them on the hosts that Patroni names."""
+"""Assigns the user's etcd, Consul or ZooKeeper files to lab hosts.
+
+If the user gave no such files, default ones are generated for the hosts that Patroni's configuration names.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Corrects the errors that have a mechanical correction, in memory."""
+"""Computes corrected versions of the user's files for review errors that have an automatic fix. It writes no file."""
 
 from __future__ import annotations
 
@@ -59,7 +59,8 @@ def _correct(
     """
     corrected: dict[str, bytes] = {}
     tried: set[tuple[str, str, int]] = set()
-    # Remember the errors across rounds. An error may become a warning once another node's copy is corrected.
+    # Remember the errors across rounds, so that each is still corrected if it drops to a warning. That can happen
+    # once the same mistake is corrected in another node's file.
     errors: set[tuple[str, str]] = set()
     for _ in range(_EDITS_MAX):
         fixes, changed = _open_fixes(subject, found, ignore), set[Path]()

@@ -1,4 +1,4 @@
-"""Reviews each cluster in the user's files by itself, and then the files that belong to none."""
+"""Reviews each cluster in the user's files by itself, and then the files that belong to no cluster."""
 
 from __future__ import annotations
 
@@ -75,7 +75,8 @@ def review_clusters(
 
     Args:
         ignore: The rules whose findings the user has turned off.
-        rto_s: The downtime against which the waits in an operator's manifests are judged.
+        rto_s: The longest downtime that the user accepts. Failover delays in the manifests of a Kubernetes operator
+            are compared with it.
     """
     return review_found(find_clusters(paths).with_manifests(), ignore, cluster, rto_s)
 
@@ -140,8 +141,9 @@ def _unused_arguments(
 ) -> list[ReviewItem]:
     """Return a finding for each file that the user named, and that the review has neither read nor reported.
 
-    If the user chose a cluster, the other clusters' files are skipped on purpose and are not reported. A show-config
-    file is still reported, because its content does not show which cluster it belongs to.
+    If the user chose a cluster, the other clusters' files are skipped on purpose and are not reported. A file with
+    the output of ``patronictl show-config`` is still reported, because its content does not show which cluster it
+    belongs to.
     """
     groups = [other.loose for other in found.clusters if other.loose]
     if cluster is None:
@@ -171,8 +173,8 @@ def findings_in(
 ) -> DeploymentFindings:
     """Review a cluster, or a file that belongs to no cluster. A file that cannot be read becomes a finding.
 
-    If `is_only` is set and a file at the top of a directory of hosts, such as ``hosts``, cannot be read, ConfigError is
-    raised instead.
+    There is one exception. `is_only` says that the user's files hold no other cluster. If it is set, and the files
+    are arranged in one directory per host, then an error in a top-level file such as ``hosts`` raises ConfigError.
     """
     origin = subject.origin if isinstance(subject, UserCluster) else subject.path
     try:
@@ -209,7 +211,10 @@ def _summary(cluster: UserCluster, deployment: Deployment) -> ReviewedCluster:
 
 
 def _outage_limit_s(deployment: Deployment) -> float | None:
-    """Return the downtime limit in seconds that a lab would use, or None if no lab could run the files."""
+    """Return the downtime limit in seconds that a lab would derive from the configured timeouts.
+
+    Return None if no lab could run the files.
+    """
     if (
         not deployment.stack.hosts
         or deployment.stack.unreadable

@@ -36,8 +36,9 @@ def is_server_file(edit: FileEdit) -> bool:
 def owner_of(edit: FileEdit, *, by_directory: bool = True) -> HostService | None:
     """Return the service whose configuration, environment or unit file is edited, or None.
 
-    PostgreSQL's configuration files have no owner here. With `by_directory`, any file in the directory of a service's
-    configuration counts too, because the main file may include it.
+    PostgreSQL is never returned for its own configuration files; ``is_server_file`` recognises those. With
+    `by_directory`, any file in the directory of a service's configuration counts too, because the main file may
+    include it.
     """
     services, path = services_of(edit.host), edit.stack_path
     for service in services:

@@ -1,4 +1,4 @@
-"""Generates the steps that edit the files of proxies, the DCS, repmgr and systemd."""
+"""Generates the shell commands with which the user edits the files of proxies, the DCS, repmgr and systemd."""
 
 from __future__ import annotations
 

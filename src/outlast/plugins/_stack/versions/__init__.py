@@ -1,1 +1,1 @@
-"""Runs the versions that the user's hosts run, and reports where the lab's differ."""
+"""Makes a lab run the same program versions as the user's hosts, and reports where it runs other versions."""

@@ -22,8 +22,9 @@ _PROGRAMS: Final = {
 def read_versions(stack: Stack, file: HostFile) -> None:
     """Give each host the versions that a file lists for it. Raises ConfigError.
 
-    A line without a version, or for an unknown host, is recorded as a lab difference. It prevents a pass only for
-    Patroni, whose version changes the cluster's behaviour the most.
+    A line without a version, or for an unknown host, is skipped and reported as a difference between the lab and the
+    user's files. If the line is about Patroni, whose version changes the cluster's behaviour the most, that
+    difference prevents a passing verdict.
     """
     stack.versions_file = file
     hosts = {host.address: host for host in stack.hosts}

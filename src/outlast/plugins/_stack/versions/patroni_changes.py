@@ -1,4 +1,4 @@
-"""Finds the settings of a host or a remedy that depend on the release of Patroni."""
+"""Finds the settings of a host or of a proposed fix that depend on the release of Patroni."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def changed_settings(stack: Stack, patroni: HostService, version: str, other: st
 
 
 def is_usable(remedy: Remedy, stack: Stack) -> bool:
-    """Return whether the user's versions of Patroni know all settings of a remedy."""
+    """Return whether the user's versions of Patroni support all settings of a proposed fix."""
     versions = [host.versions["patroni"] for host in stack.hosts if "patroni" in host.versions]
     settings = {re.sub(r"^(patroni|nodes\.\d+)\.", "", key): value for key, value in remedy.settings.items()}
     settings.setdefault("synchronous_mode", settings.get("sync"))

@@ -27,12 +27,15 @@ _IMPORT_TIMEOUT_S: Final = 60.0
 
 
 def patroni_folder(version: str) -> Path:
-    """Return the cache directory of a Patroni release for this Python version. It is either complete or absent."""
+    """Return the cache directory of a Patroni release for this Python version.
+
+    The directory exists only after the release has been installed completely.
+    """
     return cache_folder() / "patroni" / f"{version}-{sys.implementation.cache_tag}"
 
 
 def can_fetch_patroni(version: str) -> bool:
-    """Return whether a version is a release that runs in a lab."""
+    """Return whether `version` is a full release number, such as 3.0.2, and is new enough to run in a lab."""
     return bool(_RELEASE.fullmatch(version)) and not is_older(version, OLDEST_PATRONI)
 
 

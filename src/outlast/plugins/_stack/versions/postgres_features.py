@@ -31,8 +31,8 @@ class BuildFeature:
     Attributes:
         symbol: The name of a function that occurs in the server binary only if it has the feature.
         used_by: A regular expression for the settings that need the feature.
-        substitute: A value that can replace the feature without affecting a failover, or "". It is put after the first
-            group of `used_by`.
+        substitute: A setting value that the lab can use instead without affecting a failover, such as pglz for lz4,
+            or "" if there is none. Each match of `used_by` is replaced by its first group followed by this value.
     """
 
     name: str
@@ -61,7 +61,7 @@ def _settings(stack: Stack, host: StackHost) -> str:
 
 
 def lacking_features(stack: Stack, postgres: PostgresInstall) -> list[BuildFeature]:
-    """Return the features that the files use and a build lacks."""
+    """Return the optional features that the user's files need but that the given PostgreSQL build lacks."""
     text = "\n".join(_settings(stack, service.host) for service in running(stack, "patroni", "postgres"))
     server = postgres.bin_dir / "postgres"
     return [
@@ -96,7 +96,10 @@ def require_features(stack: Stack, postgres: PostgresInstall) -> None:
 
 
 def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[LabDifference]:
-    """Replace the values that a build lacks in the lab's copies of the files, and yield a difference for each."""
+    """In the lab's copies of the user's files, replace the compression methods that the PostgreSQL build lacks.
+
+    Yield a description of the change for each method and file.
+    """
     for feature in (feature for feature in lacking_features(stack, postgres) if feature.substitute):
         changed = []
         for host in stack.hosts:

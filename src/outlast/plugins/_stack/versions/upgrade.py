@@ -1,4 +1,8 @@
-"""The upgrade of Patroni as part of a fix. It edits ``versions.txt``, so the fix's labs run the new version."""
+"""Proposes a Patroni upgrade as part of a fix.
+
+The upgrade edits ``versions.txt``, which lists each host's program versions, so that the labs that test the fix run
+the new version.
+"""
 
 from __future__ import annotations
 
@@ -33,12 +37,15 @@ def patroni_upgrade(spec: ClusterSpec, stack: Stack) -> Remedy | None:
 
 
 def upgraded_listing(listing: bytes, version: str) -> bytes:
-    """Return the content of ``versions.txt`` with another Patroni on every host."""
+    """Return the content of ``versions.txt`` with every listed Patroni version replaced by `version`."""
     return _LISTED.sub(lambda match: match[1] + f" patroni {version}".encode(), listing)
 
 
 def upgrade_steps(before: Stack, after: Stack) -> list[str]:
-    """Return the step that upgrades Patroni, or [] if no version changes. It has no command, as packaging varies."""
+    """Return the instructions for upgrading Patroni, or [] if no host's version changes.
+
+    They contain no shell command, because Patroni is packaged in many ways.
+    """
     old = {host.name: host.versions.get("patroni") for host in before.hosts}
     new = {
         host.name: version

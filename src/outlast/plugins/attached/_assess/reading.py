@@ -1,4 +1,4 @@
-"""Reads the deployment of an attached cluster from what is running. It changes nothing there."""
+"""Reads the configuration that an attached cluster is running, without changing anything on the cluster."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class RunningDeployment:
     """The deployment that an attached cluster is running.
 
     Attributes:
-        names: Maps each host of the deployment to its name in the attached cluster.
+        names: Maps the name of each host in ``subject`` to that host's name in the attached cluster's file.
         digest: A hash that changes with the configuration, but not with the roles of the nodes.
         unread: Why the hosts' files were not read, or "".
         has_pooler: In Kubernetes, whether the clients' Service leads to a pooler.
@@ -92,13 +92,19 @@ async def read_deployment(attached: AttachedSpec, request: PlaceRequest) -> Runn
 
 
 def _as_deployed(directory: Path, attached: AttachedSpec, request: PlaceRequest) -> ClusterSpec:
-    """Return the spec that the collected files describe. It lists no lab differences, as the real cluster runs."""
+    """Return the cluster spec that the files copied from the hosts describe.
+
+    The spec's list of differences between the lab and the user's files is emptied, because the drills run on the real
+    cluster.
+    """
     document = describe([str(directory)])
     document |= {"name": attached.name, "differences": []}
     document["stack"] = {**document["stack"], "ignore": list(request.ignore)}
     if attached.clients:
         spec = ClusterSpec(**document | {"stack": document["stack"] | {"entry": _entry_of(attached)}})
-        if system(SYSTEM).illegal(spec) is None:  # otherwise the entry point is on none of these hosts
+        # The spec is invalid if the clients' address is on none of these hosts. In that case, fall back to the
+        # address that was inferred from the files.
+        if system(SYSTEM).illegal(spec) is None:
             return spec
     return ClusterSpec(**document)
 
@@ -123,7 +129,8 @@ def _changes_on_hosts(
     """Return a fix's changes, with each file named HOST/PATH instead of by the path of its local copy."""
     changes = []
     for change in changes_of(spec, settings):
-        if Path(change.file).name == VERSIONS_FILE:  # no host has it; the steps describe the upgrade
+        # Drop the diff of versions.txt, which exists only in the local copy. The change's steps describe the upgrade.
+        if Path(change.file).name == VERSIONS_FILE:
             changes.append(replace(change, file="", diff=""))
         else:
             changes.append(

@@ -1,4 +1,4 @@
-"""An attached cluster in a scratch Compose project. Outlast owns the project, so no safety guard applies."""
+"""An attached cluster in a temporary copy of a Compose project. Outlast owns the copy, so no safety guard applies."""
 
 from typing import Final
 

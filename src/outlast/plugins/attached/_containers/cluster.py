@@ -1,4 +1,4 @@
-"""The attached cluster of a scratch project: every fault is allowed, whether or not a standby could take over."""
+"""The cluster in a temporary copy of a Compose project. Any fault is allowed, even if no standby could take over."""
 
 from __future__ import annotations
 
@@ -55,25 +55,28 @@ class ScratchCluster(AttachedCluster):
         return kind
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill unchanged, because a scratch copy needs no safety limits."""
+        """Return the drill unchanged, because a temporary copy of the user's project needs no safety limits."""
         return drill
 
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
-        """Reserve the cluster, without agents inside its containers."""
+        """Reserve the cluster for a run. Outlast starts none of its agents inside the containers."""
         shutil.rmtree(self.lab.folder / "logs", ignore_errors=True)
         async with session(self, faults=False):
             yield
-            # Skip dropping the schema if no standby is healthy: the drop might wait for a synchronous standby, and such
-            # a copy is replaced anyway.
+            # If no standby is healthy, delete the note that makes the session drop the workload's schema. The drop
+            # might wait for a synchronous standby, and a copy in this state is replaced anyway.
             if not any(node.healthy and node.role is Role.STANDBY for node in (await self.view()).nodes):
                 (self.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Do nothing, to keep the configured synchronous mode. The servers hide it while no standby is synchronous."""
+        """Do nothing, to keep the synchronous mode that was read from the configuration.
+
+        Querying the servers would not reveal that mode while no standby is synchronous.
+        """
 
     async def view(self) -> ClusterView:
-        """Return the servers' state. The cluster is not ready while one of its other containers is down."""
+        """Return the servers' state. The cluster is not ready while a container without a database is down."""
         view = await super().view()
         if not view.ready:
             return view

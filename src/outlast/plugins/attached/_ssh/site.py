@@ -77,7 +77,7 @@ class ObservedSite:
 
     @property
     def primary(self) -> ServerFact | None:
-        """What was observed on the primary."""
+        """The facts that were read from the primary's PostgreSQL server, or None if no node is the primary."""
         return next((node.live.facts.server for node in self.nodes if node.live.facts.is_primary), None)
 
     @cached_property
@@ -86,7 +86,7 @@ class ObservedSite:
         return virtual_addresses(self.stack)
 
     def hosts_at(self, name: str, seen_from: SiteHost) -> list[SiteHost]:
-        """Return the named hosts to which a name or an address in a host's configuration may lead."""
+        """Return the hosts that a host name or address may refer to when it is used on the host ``seen_from``."""
         if is_local(name):
             return [seen_from]
         address = self.stack.address_of(name)
@@ -98,7 +98,7 @@ class ObservedSite:
         ]
 
     def unnamed_members(self) -> list[str]:
-        """Return the members of Patroni or repmgr whose hosts were not named."""
+        """Return the members of Patroni or repmgr whose hosts are not in the ``ssh://`` URL."""
         managers = filter(None, (node.live.facts.manager for node in self.nodes))
         members = {name for manager in managers for name in (*manager.members, *manager.locations)}
         return sorted(members - {host.name for host in self.hosts})
@@ -133,9 +133,10 @@ async def read_site(accesses: Sequence[MachineAccess]) -> ObservedSite:
 
 
 def site_of(collected: Sequence[CollectedHost], directory: Path, vias: Sequence[str]) -> ObservedSite:
-    """Build a site from collected hosts, in the order of ``vias``.
+    """Work out which of the inspected hosts are the cluster's nodes, and return all hosts in the order of ``vias``.
 
-    Raises ClusterError unless exactly one cluster has the most nodes among them.
+    If the hosts run several clusters, the one with the most nodes is chosen. Raises ClusterError if there is a tie,
+    or no cluster.
     """
     stack = with_units(read_directory(str(directory)))
     files = {host.name: host for host in stack.hosts}

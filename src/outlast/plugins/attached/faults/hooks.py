@@ -17,7 +17,11 @@ def is_container_switch(name: str, attached: AttachedSpec) -> bool:
 
 
 class HookFault(SteppedFault):
-    """Runs a hook on this machine. The fault took effect if ``prove`` fails before it and succeeds afterwards."""
+    """A fault that runs a hook, which is a set of the user's own commands, on this machine.
+
+    A hook has the commands ``inject``, ``prove`` and ``heal``. The fault took effect if ``prove`` fails before the
+    injection and succeeds after it.
+    """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return why this machine's agent, which runs the hooks, is unavailable, or None."""
@@ -69,7 +73,10 @@ class ContainerPowerOff(HookFault):
         return self.machines.lacks(filters=False)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Reject a container that was started with ``--rm``, because it could not be started again."""
+        """Return the commands that kill and start the container.
+
+        Raises HostError if the container was started with ``--rm``, because it could not be started again.
+        """
         await self.machines.facts(target)
         argv = ["docker", "inspect", "--format={{.HostConfig.AutoRemove}}", self._hook(target).inject[-1]]
         here = await self.machines.agent(HERE)

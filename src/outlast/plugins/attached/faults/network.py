@@ -1,7 +1,7 @@
 """Partitions and black holes on an attached cluster: one nftables table on each target, and nothing on its peers.
 
-To verify the fault, connections from the target to its peers that worked just before must now get no
-response. They use only the cluster's own ports, because firewalls may block all others.
+To verify the fault, connections from the target to its peers that worked just before must now get no response. These
+test connections use only the cluster's own ports, because firewalls may block all others.
 """
 
 from __future__ import annotations
@@ -137,7 +137,7 @@ class CarriedCut(SteppedFault):
 
 
 def check_partition(params: Mapping[str, JSON]) -> None:
-    """Raise ConfigError for the options of a partition that need control of more than its targets."""
+    """Raise ConfigError if a partition's options would need firewall rules on machines other than its targets."""
     if params["peers"] != "all":
         raise ConfigError(
             "the peers parameter is not supported for a partition of an attached cluster",
@@ -163,7 +163,7 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
 
 
 async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float) -> dict[str, Any]:
-    """Return the peers that respond to an agent.
+    """Return the peers that respond when Outlast's agent on a machine connects to them.
 
     Args:
         peers: The arguments of ``remote_agent.knock`` for each peer, by name.

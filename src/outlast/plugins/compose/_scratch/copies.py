@@ -1,4 +1,4 @@
-"""The running copy of a Compose project, with its cluster attached."""
+"""Runs a temporary copy of a Compose project, and registers it as an attached cluster so that drills can use it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from outlast.plugins.compose._scratch.running_files import write_versions
 from outlast.systems.wait import wait_for
 
 _RECOVERY_S: Final = 30.0
-"""How many seconds a used copy may take to become healthy. After that, starting a new copy is quicker."""
+"""How many seconds to wait for a copy to become healthy after a drill. Beyond that, starting a new copy is quicker."""
 
 
 class ProjectCopy:
@@ -79,7 +79,7 @@ class ProjectCopy:
             raise await NotJoinedError(error.message, culprit).with_log(self._control) from None
 
     async def recovered_primary(self) -> str | None:
-        """Return the primary of a used copy, or None if the copy has not fully recovered."""
+        """Wait for the copy to recover from a drill. Return its primary, or None if it does not recover fully."""
         cluster = self.cluster()
         try:
             primary = await healthy_primary(cluster, self._progress, _RECOVERY_S)

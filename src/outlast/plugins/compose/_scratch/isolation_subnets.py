@@ -1,4 +1,4 @@
-"""Decides whether a copy must use other subnets than the project's fixed ones, which may already be in use."""
+"""Decides whether a temporary copy of a Compose project needs other subnets, because the project's are in use."""
 
 from __future__ import annotations
 
@@ -36,7 +36,11 @@ def subnets_in_use() -> list[Subnet]:
 def place_subnets(
     model: ComposeModel, in_use: Sequence[Subnet], texts: Iterable[tuple[str, str]]
 ) -> tuple[list[str], list[str]]:
-    """Return the networks that must move to other subnets, and "KEY: REASON" for those that cannot be isolated.
+    """Find the project's networks whose fixed subnets are already in use on this machine.
+
+    Returns two lists. The first names those networks, which must move to other subnets. The second has a message
+    "KEY: REASON" for each subnet that is invalid, or that cannot move because a setting or a file mentions an address
+    in it.
 
     Args:
         model: The resolved Compose configuration.

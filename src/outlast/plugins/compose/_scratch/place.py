@@ -1,4 +1,4 @@
-"""Assesses a scratch copy of a Compose project."""
+"""Runs an assessment on a temporary copy of the user's Compose project."""
 
 from __future__ import annotations
 
@@ -62,7 +62,8 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
             spec = replace(spec, accept_differences=request.accept_differences)
             await copy.attach(found, spec)
             await copy.first_primary(found)
-        # This is no verdict on the cluster, because the copy's isolation may have caused the error.
+        # Do not report this as a failure of the user's cluster. The copy is isolated from the original project, and
+        # that may have caused the error.
         except ClusterError as error:
             raise PlaceUnusableError(error.message, hint=error.hint) from error
         request.progress(f"clients connect to {facts_of(spec)['entry']} (see --set {_ENTRY}...)")
@@ -133,14 +134,14 @@ class _ScratchPlace(AttachedPlace):
         return None
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Run a drill on a healthy copy that has the run's fix."""
+        """Run a drill on a healthy copy that includes the configuration fix under test, if any."""
         manager = facts_of(run.spec)["manager"]
         is_same = (
             self._running is not None and facts_of(self._running)["patch"] == facts_of(run.spec)["patch"]
         )
         primary = await self._copy.recovered_primary() if is_same else None
-        # Replace a damaged copy. Also replace it after a failover without Patroni, because only Patroni's nodes are
-        # known to be interchangeable.
+        # Replace a damaged copy. If the manager is not Patroni, also replace the copy when its primary has changed,
+        # because only Patroni's nodes are known to be interchangeable.
         if primary is None or (manager != "patroni" and primary != self._primary):
             primary = await self._replace(run)
         self._primary, self._running = primary, None
@@ -175,7 +176,10 @@ class _ScratchPlace(AttachedPlace):
 
 
 def _did_no_damage(end: RunEnd) -> bool:
-    """Return whether a run has proved that the nodes are back, with the same data and features."""
+    """Return whether a run left the copy fit for reuse.
+
+    That requires all of its checks to have passed, except those of downtime and leader changes.
+    """
     checks = end.document.get("checks", ())
     return bool(checks) and all(check["verdict"] == "pass" or check["name"] in _OF_TIMING for check in checks)
 

@@ -44,13 +44,13 @@ Container: TypeAlias = dict[str, object]
 
 @dataclass(frozen=True, slots=True)
 class Parts:
-    """The parts that a system, or its monitoring, contributes to a project.
+    """What one kind of cluster (such as Patroni), or its monitoring, adds to an exported Compose project.
 
     Attributes:
         files: The content of each file, by its path in the project.
         passwords: The name of the environment variable that holds each role's password.
         packages: The Debian packages to install.
-        coverage: The settings that these parts export.
+        coverage: Which settings of the cluster spec the export reproduces, and why it leaves out others.
         build_steps: Dockerfile lines, which run as root after the packages are installed.
     """
 
@@ -69,7 +69,8 @@ class ComposeExport:
     Attributes:
         parts: A function that returns the system's parts, with a container for each node. Its second argument maps
             additional roles to their password variables.
-        service: The kind of service that those parts include, if any.
+        service: The kind of supporting service in the cluster spec for which ``parts`` also returns containers, if
+            any.
     """
 
     parts: Callable[[ClusterSpec, Mapping[str, str]], Parts]
@@ -89,7 +90,7 @@ def container(
     ports: Mapping[int, int | None],
     folder: str | None = None,
 ) -> Container:
-    """Return the Compose service for a member.
+    """Return the Compose service for a node, or for a supporting service such as etcd.
 
     Args:
         ports: The published port for each container port. None publishes it on a free port.
@@ -131,7 +132,7 @@ def published(spec: ClusterSpec, name: str, targets: Mapping[str, int]) -> dict[
     """Return a member's ports in the form that ``container`` takes.
 
     Args:
-        targets: The container's ports by purpose. The main port has the purpose "".
+        targets: The container's ports by purpose. The key of the main port is the empty string.
     """
     return {
         port: spec.ports.get(f"{name}/{purpose}" if purpose else name) for purpose, port in targets.items()
@@ -153,7 +154,7 @@ def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: Clus
 
     Args:
         passwords: The name of the environment variable that holds each role's password.
-        more: Statements to run after the roles are created and before the database is.
+        more: Statements to run after the roles are created and before the database is created.
         spec: If this is given, the script also grants pg_monitor and creates the application's database.
     """
     lines = [f"\\getenv {variable} {variable}" for variable in passwords.values()]

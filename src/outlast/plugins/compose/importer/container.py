@@ -113,7 +113,9 @@ class Container:
 
     @cached_property
     def env(self) -> dict[str, Text]:
-        """The container's environment variables. Passwords are hidden, except within ``real_passwords``.
+        """The container's environment variables.
+
+        Passwords are replaced by a placeholder, except inside a ``with real_passwords()`` block.
 
         ``environment`` overrides ``env_file``, which overrides the Dockerfile.
         """

@@ -36,7 +36,7 @@ class BuildStage:
         entrypoint: The ``ENTRYPOINT`` instruction, if there is one.
         command: The ``CMD`` instruction, if there is one.
         env: The variables that ``ENV`` sets.
-        copies: The source and the target of each ``COPY``. A source path may hold wildcards.
+        copies: The source and the target of each ``COPY`` or ``ADD``. A source path may hold wildcards.
         runs: The ``RUN`` instructions.
         workdir: The working directory.
     """

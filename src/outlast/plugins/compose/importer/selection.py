@@ -36,7 +36,11 @@ class Classified:
 
 
 def classify(containers: Sequence[Container]) -> list[Classified]:
-    """Classify each container. Its system and role come from the reader with the strongest evidence."""
+    """Classify each container.
+
+    Each supported system, such as Patroni, has a reader that looks for signs of that system in a container. The
+    reader with the strongest evidence decides the container's system and role.
+    """
     readers = CONTAINER_READERS.items()
     members = []
     for container in containers:
@@ -102,7 +106,11 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
 
 
 def _groups(nodes: Sequence[Classified]) -> dict[str, list[Classified]]:
-    """Group the nodes by cluster. A node with no stated cluster joins its manager's cluster, if there is only one."""
+    """Group the nodes by cluster.
+
+    A node whose configuration names no cluster joins the cluster that the other nodes of the same system (such as
+    Patroni) name, if they name exactly one.
+    """
     groups: dict[tuple[str, str], list[Classified]] = {}
     for member in nodes:
         stated = {other.role.cluster for other in nodes if other.system == member.system} - {""}

@@ -1,4 +1,4 @@
-"""Describes Helm charts, operators' resources and plain Kubernetes manifests."""
+"""Finds Helm charts and Kubernetes manifests that deploy a cluster, and suggests a command to review or test each."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ def _release(file: RepositoryFile) -> Unreviewable | None:
 
 
 def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterator[Unreviewable]:
-    """Yield the first workload of a manifest that runs a cluster manager."""
+    """Describe the first StatefulSet, Deployment or Pod in a file that runs a cluster manager, if there is one."""
     for document in _documents(file):
         kind, manager = (
             _WORKLOAD.search(document),
@@ -116,7 +116,9 @@ def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterat
         if not kind or not manager or re.search(r"image:.*(etcd|haproxy|consul|operator)", document):
             continue
         name, namespace = _metadata(document, "name"), _metadata(document, "namespace")
-        if manager == PATRONI:  # Patroni's pods get most settings from variables, and keep others in the DCS.
+        # Suggest attaching the cluster, because there is no complete file to review: Patroni's pods get most settings
+        # from variables, and keep others in the DCS.
+        if manager == PATRONI:
             scope = _LABEL.search(document) or _SCOPE.search(document)
             step = _attach_step(namespace or "default", scope[1] if scope else name)
         else:
@@ -131,7 +133,7 @@ def _workloads(file: RepositoryFile, others: Sequence[RepositoryFile]) -> Iterat
 
 
 def live_step(operator: type[OperatedCluster]) -> NextStep:
-    """Return the step that reviews an operator's running clusters."""
+    """Return the command to suggest to the user for reviewing an operator's running clusters."""
     command = f"kubectl get {operator.LIVE_RESOURCES} -A -o yaml | {REVIEW_INPUT}"
     return NextStep("to review the resources once they are applied", command)
 

@@ -1,4 +1,4 @@
-"""Evaluates the variables and the ``.if`` conditions of haproxy.cfg, as far as the files decide them.
+"""Evaluates the variables and the ``.if`` conditions of haproxy.cfg, as far as the user's files determine them.
 
 Source: HAProxy's cfgcond.c, and its manual on "Environment variables" and "Conditional blocks".
 """
@@ -16,7 +16,10 @@ from outlast.plugins._deployment.releases import is_older
 
 _TOKEN: Final = re.compile(r"\|\||&&|[!()]|\w+\([^()]*\)|[^\s!()&|]+")
 _TOKENS_MAX: Final = 100
-"""The most tokens in a condition that is parsed. This limits recursion; a longer one is a single unknown."""
+"""The most tokens that a condition may have to be parsed, which limits recursion.
+
+A longer condition is treated as a single predicate whose value is unknown.
+"""
 
 
 @dataclass(slots=True)
@@ -27,7 +30,7 @@ class HaproxyEnvironment:
 
     Attributes:
         version: HAProxy's version, or "" if it is not known.
-        assumed: The assumed value of each predicate that the files do not decide. When such a predicate is
+        assumed: The assumed value of each predicate that cannot be evaluated from the files. When such a predicate is
             first evaluated, its more likely value is added here.
         presets: The values from ``presetenv``, which apply unless the variable is already set.
     """

@@ -69,10 +69,11 @@ class RejectedLine:
 
 @dataclass(slots=True)
 class HaproxyReading:
-    """HAProxy's configuration, for one outcome of its conditions.
+    """The result of parsing HAProxy's files, with one branch chosen in each ``.if`` block.
 
     Attributes:
-        guesses: The ``.if`` and ``.elif`` lines whose outcome the files do not decide.
+        guesses: The ``.if`` and ``.elif`` lines whose condition cannot be evaluated from the files, so that a value
+            was assumed.
     """
 
     sections: list[Section] = field(default_factory=list)
@@ -109,7 +110,7 @@ class _HaproxyParser:
             self._remember(section)
 
     def read(self, source: Source) -> None:
-        """Add a file. Neither a section nor a conditional block continues in the next one."""
+        """Parse one more file. Sections and ``.if`` blocks do not continue from one file into the next."""
         self._section, self._blocks = None, []
         number, position = 1, 0
         for line in _CODE_LINE.finditer(source.text):
@@ -227,7 +228,10 @@ def _invalid_arguments(line: Line) -> Iterator[RejectedLine]:
 
 
 def parse(sources: Sequence[Source], environment: HaproxyEnvironment | None = None) -> HaproxyReading:
-    """Parse the files of one HAProxy in load order, assuming the most likely outcome of each unknown condition."""
+    """Parse the files of one HAProxy in load order.
+
+    If an ``.if`` condition cannot be evaluated from the files, its most likely value is assumed.
+    """
     parser = _HaproxyParser(environment or HaproxyEnvironment())
     for source in sources:
         parser.read(source)
@@ -237,9 +241,12 @@ def parse(sources: Sequence[Source], environment: HaproxyEnvironment | None = No
 def parse_all(
     sources: Sequence[Source], variables: Mapping[str, str], version: str = ""
 ) -> tuple[list[HaproxyReading], bool]:
-    """Parse the files once for each outcome of the unknown conditions, the most likely outcome first.
+    """Parse the files once for each way in which their ``.if`` conditions may turn out.
 
-    Returns the readings, and whether they cover all outcomes.
+    Some conditions cannot be evaluated from the files, such as a test of a variable that no file sets. Each
+    combination of true and false for these is parsed, starting with the most likely one.
+
+    Returns at most ``_READINGS_MAX`` results, and whether they cover all combinations.
     """
     readings: list[HaproxyReading] = []
     outcomes: list[dict[str, bool]] = [{}]
