@@ -130,7 +130,10 @@ class IgnoredSetting:
 def ignored_settings(
     settings: FileSettings, table: Sequence[VersionedSetting], version: str
 ) -> list[IgnoredSetting]:
-    """Return the settings in ``table`` that are in use, but that a release ignores. For version "", return none."""
+    """Return the settings in ``table`` that ``settings`` uses, but that Patroni release ``version`` ignores.
+
+    The result is empty if ``version`` is "".
+    """
     return [
         IgnoredSetting(settings[setting.key], setting, version)
         for setting in table

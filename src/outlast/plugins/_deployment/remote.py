@@ -37,7 +37,8 @@ async def ask(
 ) -> Records:
     """Run a script on a host and return its records. Raises HostError.
 
-    The script and its arguments travel on standard input, so a password among them is in no process's argv.
+    The script and its arguments travel on standard input, so that a password in the arguments does not appear on
+    the command line of ssh or sh.
 
     Args:
         runner: The command that starts the shell, such as one that changes the user.
@@ -68,7 +69,7 @@ async def ask(
 
 @asynccontextmanager
 async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator[list[MachineAccess]]:
-    """Yield accesses that reuse one SSH connection per host, because logging in takes longer than a script."""
+    """Yield copies of ``accesses`` that each reuse one SSH connection, because a login is slower than a script."""
     async with AsyncExitStack() as stack:
         directory = Path(stack.enter_context(TemporaryDirectory(prefix="outlast-ssh-")))
         yield await asyncio.gather(
@@ -77,7 +78,7 @@ async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator
 
 
 async def _shared(access: MachineAccess, socket: Path, stack: AsyncExitStack) -> MachineAccess:
-    """Open an SSH master connection, and return an access that uses it.
+    """Open an SSH master connection, and return a copy of ``access`` that runs its commands through that connection.
 
     If the login fails, the access is returned unchanged, and the first script then reports the error.
     """
@@ -109,7 +110,7 @@ async def _end(process: asyncio.subprocess.Process) -> None:
 
 
 def encoded(text: str) -> bytes:
-    """Return the bytes of a text, including those that were not valid UTF-8."""
+    """Encode a text as UTF-8, restoring any invalid bytes that were decoded with ``surrogateescape``."""
     return text.encode(errors="surrogateescape")
 
 

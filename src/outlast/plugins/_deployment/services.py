@@ -157,8 +157,9 @@ def supply_units(host: StackHost) -> None:
     started = re.findall(r"(?m)^[^#\n]*\bsystemctl +(?:re)?start +([\w@-]+)", host.text(FIRST_BOOT))
     manual = [name for name, mode in modes.items() if mode == "manual"]
     services = services_of(host) if started or manual else []
-    # Assume that Debian's "manual" clusters were started by hand, unless Patroni starts them or `outlast
-    # collect` recorded which services run on the host.
+    # A Debian PostgreSQL cluster whose start.conf says "manual" does not start at boot, so assume that an
+    # administrator started it by hand. Do not assume that if the host runs Patroni, which starts the server itself,
+    # or if `outlast collect` recorded which services run on the host.
     if COLLECTED_PRESET not in host.files and all(service.program != "patroni" for service in services):
         started += manual
     at_boot = {service.unit.name for service in services}
@@ -166,7 +167,10 @@ def supply_units(host: StackHost) -> None:
 
 
 def with_units(stack: Stack) -> Stack:
-    """Return a copy whose hosts have the default units, so that its services can be read."""
+    """Return a copy of ``stack`` in which each host also has the default systemd units that it lacks.
+
+    A host's services can only be listed once their unit files exist.
+    """
     hosts = [replace(host, files=dict(host.files)) for host in stack.hosts]
     for host in hosts:
         supply_units(host)
@@ -206,7 +210,7 @@ def start_by_hand(host: StackHost, *units: str) -> None:
 
 
 def list_units(host: StackHost, path: str, *units: str) -> None:
-    """Add some services to the list in a file."""
+    """Add service names to the host's file at ``path``, which lists one name per line."""
     listed = listed_units(host.text(path))
     if added := [name for name in (unit.removesuffix(".service") for unit in units) if name not in listed]:
         lines = "".join(f"{name}\n" for name in dict.fromkeys((*listed, *added)))
@@ -223,12 +227,15 @@ def services_of(host: StackHost) -> list[HostService]:
 
 
 def services_at_boot(host: StackHost) -> list[HostService]:
-    """Return the services of ``services_of``, plus the enabled services that are stopped until a reboot."""
+    """Return the services of ``services_of``, plus the enabled services that were stopped on the user's host.
+
+    The stopped services do not run in a new lab, but a reboot starts them.
+    """
     return [service for service in configured_services(host) if not skip_reason(service)]
 
 
 def skip_reason(service: HostService) -> str:
-    """Return why the files keep an enabled service from starting, or ""."""
+    """Return why an enabled service does not start with the user's files, such as a missing file, or ""."""
     host, unit = service.host, service.unit
     if unit.get("Description") == repmgrd_script.DESCRIPTION:
         return repmgrd_script.skip_reason(host)
@@ -270,7 +277,7 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
 
 
 def haproxy_arguments(unit: Unit, argv: list[str]) -> list[str]:
-    """Return the files and directories that a unit gives HAProxy, even through ``sh -c``."""
+    """Return the configuration paths on HAProxy's command line in a unit, even if the command is inside ``sh -c``."""
     words = [part for word in argv for part in split(word)]
     return config_arguments(words, unit.get("WorkingDirectory", "/").lstrip("-"))
 
@@ -282,5 +289,5 @@ def _directory_files(host: StackHost, directory: str) -> list[str]:
 
 
 def running(stack: Stack, *programs: str) -> list[HostService]:
-    """Return the services of some programs, in the order of their hosts."""
+    """Return the services on all hosts that run one of ``programs``, in the order of the hosts."""
     return [service for host in stack.hosts for service in services_of(host) if service.program in programs]

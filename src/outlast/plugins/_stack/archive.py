@@ -1,4 +1,4 @@
-"""Finds the directories in which a stack archives its WAL. The lab's hosts share them, as they would over NFS."""
+"""Finds the directories in which the user's cluster archives its WAL. The lab's hosts share them, as over NFS."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _directories(text: str) -> Iterator[str]:
 
 
 def note_shared_directories(stack: Stack) -> None:
-    """Add a lab difference for each WAL archive directory, because the lab assumes that the hosts share it."""
+    """Record for the report that the lab's hosts share each WAL archive directory, since the user's hosts may not."""
     for path in shared_directories(stack):
         lab = "the lab's hosts share that directory; check that yours do"
         stack.differ(stack.origin, f"WAL is archived in {path}", lab, decisive=False)
@@ -73,7 +73,8 @@ def stanza_command(stack: Stack, host: StackHost) -> list[str]:
         return []
     if not (pushes := _PUSH.findall(_text(stack, host))):
         return []
-    program, arguments = pushes[-1]  # the live settings come last in the text, and override the files
+    # The last match wins: Patroni's dynamic settings come last in the text, and override the files.
+    program, arguments = pushes[-1]
     options = dict(_OPTION.findall(arguments))
     sections = re.findall(
         r"(?m)^\[(?!global\])([\w-]+)\]", "\n".join(map(host.text, host.matching("*pgbackrest*.conf")))

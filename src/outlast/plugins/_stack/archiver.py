@@ -1,4 +1,4 @@
-"""Reports an archive_command that keeps failing in a lab, with the program's own error."""
+"""Reports an archive_command that keeps failing in a lab, with the error that the command printed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _LINES_BEFORE: Final = 12
 
 
 def failure_of(node: str, logs: Mapping[str, Path], secrets: Iterable[str]) -> LabDifference:
-    """Return the lab difference that reports a node's failing archiver, with the error from its logs.
+    """Return the ``LabDifference`` that reports a node's failing archiver, with the error from its logs.
 
     Args:
         node: The name of the node.

@@ -1,4 +1,4 @@
-"""Observes and controls a running stack. The stack is changed only where a drill asks for that."""
+"""Observes and controls a lab that runs the user's own files. The cluster is changed only when a drill asks."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ ORDER BY setrole = 0, setdatabase = 0 LIMIT 1
 
 
 class StackCluster(HostControl, FeaturedServers):
-    """A running lab of sealed hosts that run the user's files, with any cluster manager."""
+    """A running lab whose sandboxed hosts run the user's own files, with any cluster manager."""
 
     waits = staticmethod(waits)
     _prepares_probes = True
@@ -247,7 +247,7 @@ class StackCluster(HostControl, FeaturedServers):
         }
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the routes through the clients' entry point. Host names are resolved from the stack's own table."""
+        """Return the connection strings that clients use. Host names are resolved to their addresses in the lab."""
         entry = conninfo_to_dict(self.facts["entry"])
         usual = {
             "dbname": self.spec.database,
@@ -286,17 +286,17 @@ class StackCluster(HostControl, FeaturedServers):
             return ""
 
         if await uncopied():
-            # After a timeout, go on: a failover then shows the slot as lost.
+            # A timeout is not an error here. If a slot was not copied, a later failover reports it as lost.
             with contextlib.suppress(ClusterError):
                 await wait_for(uncopied, copies["wait_s"], "Patroni to copy its logical slots")
                 await wait_until_ready(self, copies["wait_s"])
         return copies["slots"]
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings, adapted to this stack.
+        """Return a worker's settings, adapted to this cluster.
 
-        The worker gets the node name for each server address, because the user's servers do not know these names.
-        Prepared statements are turned off if there is a pooler.
+        The worker gets a table from server address to node name, because the user's servers cannot report Outlast's
+        node names. Prepared statements are turned off if there is a pooler.
         """
         facts = self.facts["hosts"]
         names = {f"{node.address}/{facts[node.name]['port']}": node.name for node in self.spec.nodes}
@@ -309,7 +309,7 @@ class StackCluster(HostControl, FeaturedServers):
         return multi_host_dsn([server], self.spec.database, self.spec.user, "any")
 
     def guard(self, kind: Fault) -> Fault:
-        """Return a fault in the form that works on sealed hosts."""
+        """Return the fault, adapted where necessary to the sandboxed hosts that run the user's files."""
         return faults.adapted(kind)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
@@ -317,7 +317,7 @@ class StackCluster(HostControl, FeaturedServers):
         return drill
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await a run, and then record the lab differences that it revealed.
+        """Await ``work``, which is a run. Then record any unsupported commands and failing archivers that it revealed.
 
         Each server's start time is recorded during the run. Behind a pooler on the same host, the start time is the
         only way to tell which server a client reached.
@@ -332,10 +332,10 @@ class StackCluster(HostControl, FeaturedServers):
         await self.note_failing_archivers()
 
     async def note_failing_archivers(self) -> list[LabDifference]:
-        """Add a lab difference for each node whose archive_command keeps failing, and return these differences.
+        """Record a ``LabDifference`` for each node whose archive_command keeps failing, and return these differences.
 
-        If any node archives successfully, nothing is added: the lab is not the cause, and the check ``still_works``
-        reports the failure.
+        If any node archives successfully, the lab cannot be the cause. Nothing is recorded then, and earlier
+        records of this kind are removed. The check ``still_works`` reports such a failure instead.
         """
 
         async def state_of(node: str) -> str:
@@ -359,7 +359,7 @@ class StackCluster(HostControl, FeaturedServers):
         return failures
 
     def _note_unsupported(self) -> None:
-        """Add a lab difference for each host on which a script used a command or option that the lab lacks."""
+        """Record a ``LabDifference`` for each host on which a script used a command or option that the lab lacks."""
         added = [
             LabDifference(
                 file=name,
@@ -382,7 +382,7 @@ class StackCluster(HostControl, FeaturedServers):
 
 
 class SwitchableStack(StackCluster):
-    """A running stack under Patroni or repmgr, which have commands for a switchover and a failover."""
+    """A lab that runs the user's files under Patroni or repmgr, which have commands for a switchover and a failover."""
 
     async def switchover(self, target: str | None) -> str:
         """Run ``patronictl switchover`` or ``repmgr standby switchover``."""
@@ -415,8 +415,9 @@ class SwitchableStack(StackCluster):
             has_moved = await self.primary() not in (None, view.primary)
             return "" if has_moved else f"{self.facts['manager']} on {node}: {_summary(done)}"
 
-        # Both programs wait until the primary has moved. `accepted` makes a failure of the user's own command count
-        # against the cluster.
+        # patronictl and repmgr both wait until the primary has moved, so only a short wait is needed here.
+        # `accepted` turns a timeout into StalledError, so that a failed command counts as a failure of the cluster
+        # and not as a refused request.
         with accepted():
             await wait_for(unmoved, 0 if done.code else 10, "a new primary")
         return str(await self.primary())

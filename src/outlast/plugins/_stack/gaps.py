@@ -1,4 +1,4 @@
-"""Finds what the files need and the lab lacks: scripts, programs, cloud APIs, other hosts and memory."""
+"""Finds what the user's files need and the lab lacks: scripts, programs, cloud APIs, other hosts and memory."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"
     r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
 )
-"""Programs that the lab puts wherever the files expect them."""
+"""Matches the programs that never count as missing, because the lab provides them at any path that a file uses."""
 _CLOUD_PROGRAMS: Final = re.compile(
     r"aws|az|gcloud|gsutil|hcloud|doctl|openstack|oci|yc|s3cmd|kubectl|docker|patroni_aws|barman-cloud-.*"
 )
@@ -63,7 +63,10 @@ _NEWER_CONSUL: Final = (
 
 
 def note_gaps(stack: Stack) -> None:
-    """Record what the lab lacks as lab differences, and reduce memory and connection limits that are too big for it."""
+    """Record for the report what the user's files need and the lab lacks, and adapt the files to the lab.
+
+    For example, memory and connection limits that are too big for the lab are reduced.
+    """
     moving = r"^[ \t]*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
     known = {str(address.ip) for host in stack.hosts for address in host.addresses}
     known |= {str(stack.client.ip)} if stack.client else set()
@@ -154,7 +157,7 @@ def _is_absent(stack: Stack, known: set[str], name: str) -> bool:
 
 
 def _advertise_etcd(stack: Stack) -> None:
-    """Give an advertised peer URL to each etcd that listens on 0.0.0.0 and has none.
+    """Set an advertised peer URL for each etcd that listens on 0.0.0.0 and does not advertise a peer URL.
 
     Such an etcd would use the address of the default route, but a lab has no default route.
     """
@@ -189,8 +192,8 @@ def _exists(host: StackHost, program: str) -> bool:
 def _for_old_consul(stack: Stack, file: HostFile) -> HostFile:
     """Return a configuration file adapted to Consul 1.7, which ``outlast install`` fetches.
 
-    That version rejects newer options. ``ui_config`` is replaced, and other newer options are recorded as lab
-    differences.
+    That version rejects newer options. ``ui_config`` is replaced by the older ``ui``, and each other newer option
+    is reported as a difference between the lab and the user's cluster.
     """
     if not is_fetched("consul"):
         return file

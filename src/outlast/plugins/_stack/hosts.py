@@ -1,4 +1,4 @@
-"""Makes the sealed hosts of a stack in a lab, and runs commands on them."""
+"""Creates the sandboxed lab hosts that run the user's files, and runs commands on them."""
 
 from __future__ import annotations
 
@@ -49,9 +49,10 @@ def root_of(lab: Lab, host: str) -> Path:
 async def run_on(
     host: Host, *argv: str, user: str = "root", timeout_s: float = TIMEOUT_S, stdin: bytes = b""
 ) -> Completed:
-    """Run a command inside a sealed host. Raises TimeoutError or HostError.
+    """Run a command inside a sandboxed lab host. Raises TimeoutError or HostError.
 
-    The command may also be one of the ``outlast-*`` requests that ``guest.commands._enter`` handles.
+    Instead of a program, ``argv`` may name a request to the host's service manager, such as ``outlast-stop``.
+    ``guest.commands._enter`` lists these requests.
     """
     words = [f"{guest_client.__name__}:forked", str(host.folder / "enter"), "-u", user, "--", *argv]
     # Quote the process name, so that a search for the program's processes does not find this wrapper.
@@ -79,7 +80,10 @@ async def wait_for_init(lab: Lab, name: str) -> None:
 
 
 async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostPrograms]) -> None:
-    """Create a stack's hosts, powered off, and the clients' host. Certificates are added to `stack` if it needs any."""
+    """Create a lab host, powered off, for each of the user's hosts, and one more host for the clients.
+
+    If the user's files refer to TLS certificates, generated ones are added to the hosts' files in `stack`.
+    """
     virtual = list(virtual_addresses(stack))
     taken = {
         *stack.names.values(),
@@ -123,7 +127,10 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
 
 
 async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
-    """Return the source of each directory that the hosts share."""
+    """Create a disk for each directory that the hosts share.
+
+    Return each disk's path on this machine, keyed by the directory's path on the hosts.
+    """
     sources = {path: lab.folder / f"shared-{number}" for number, path in enumerate(shared_directories(stack))}
     for source in sources.values():
         await _make_disk(lab, source)
@@ -133,7 +140,7 @@ async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
 async def _share(lab: Lab, host: Host, sources: dict[str, Path]) -> dict[str, str]:
     """Bind-mount the shared directories into a host's own directory, since the host may see no other part of the lab.
 
-    Return the source of each share, by its mount point inside the sandbox.
+    Return the path of each bind mount on this machine, keyed by the path at which the sandbox will mount it.
     """
     places = {path: host.folder / source.name for path, source in sources.items()}
     for path, place in places.items():

@@ -86,7 +86,11 @@ async def _add_auth_query(cluster: StackCluster, stack: Stack, node: str) -> Non
 
 
 async def _auth_function(cluster: StackCluster, stack: Stack, node: str) -> AuthFunction | None:
-    """Return the ``auth_query`` function that ``collect`` observed, or that a user's script created in any database."""
+    """Return the SQL function that PgBouncer's ``auth_query`` calls, or None if it is not found.
+
+    The definition that ``outlast collect`` read in production is preferred. Otherwise the lab's databases are
+    searched, because one of the user's scripts may have created the function.
+    """
     observed = [host.auth_function for host in stack.observed.hosts] if stack.observed else []
     if function := next(filter(None, observed), None):
         return function

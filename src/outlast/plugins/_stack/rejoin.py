@@ -25,7 +25,8 @@ async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
 async def awaits_operator(cluster: Cluster, node: str) -> bool:
     """Return whether a node's PostgreSQL is down and only an operator may start it.
 
-    This is so without Patroni, if the server's unit does not start at boot, or if the node is a replaced primary.
+    This applies only to a node without Patroni. Either the server's unit does not start at boot, or the node is a
+    former primary and another node has taken over.
     """
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
     if "postgres" not in units or "patroni" in units or not host.is_on:

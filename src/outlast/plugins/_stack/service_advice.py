@@ -1,4 +1,7 @@
-"""Advice and remedies for an outage that a proxy or another service has caused, which no manager setting can fix."""
+"""Advice and remedies for an outage that a proxy or another service caused.
+
+No setting of the cluster manager can fix such an outage.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _UNAVAILABLE: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER, Findi
 
 @dataclass(frozen=True, slots=True)
 class ServiceAdvice:
-    """The remedies for a finding, and the text that is shown if none is verified."""
+    """The remedies to try for a finding, and the advice to show if no remedy proves to work."""
 
     text: str
     remedies: tuple[Remedy, ...] = ()
@@ -58,7 +61,8 @@ def _kills(drill: DrillSpec, service: PathService) -> bool:
 def _takes_away(spec: ClusterSpec, drill: DrillSpec, host: str) -> bool:
     """Return whether a drill powers off, freezes or isolates `host`.
 
-    The target ``primary`` counts as the initial primary only if the drill has no action, such as a switchover.
+    A fault on the target ``primary`` is taken to hit the initial primary. This is not assumed if the drill has an
+    action, such as a switchover, because the primary may have moved.
     """
     is_primary = host == spec.primary().name and not any(entry.action for entry in drill.timeline)
     targets = (host, "primary") if is_primary else (host,)
@@ -95,7 +99,8 @@ def _for_lone_proxy(spec: ClusterSpec, proxy: PathService) -> ServiceAdvice:
 def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
     """Return advice if Patroni's unit depends on a DCS unit that the drill stopped, or else None.
 
-    systemd stops a unit when a unit that it requires stops, but does not start it again afterwards.
+    When a required unit is stopped, systemd also stops the units that require it. It does not start those units
+    again when the required unit returns.
     """
     stopped = {entry.params.get("process") for entry in drill.timeline}
     stores = {

@@ -1,4 +1,4 @@
-"""Translates a stack into a ClusterSpec for the simulator. Labs do not use this translation."""
+"""Translates the user's configuration files into a ClusterSpec for the simulator. Labs run the files themselves."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ _known: dict[str, ClusterSpec | None] = {}
 
 
 def simulated_spec(spec: ClusterSpec) -> ClusterSpec | None:
-    """Return the translated cluster, with the real host names, or None if the importers cannot read the files."""
+    """Return the cluster that ``outlast import`` would derive from the user's files, with nodes named after hosts.
+
+    Return None if the importers cannot read the files.
+    """
     facts = facts_of(spec)
     if (key := json.dumps(facts)) not in _known:
         _known[key] = _translated(spec)
@@ -31,7 +34,8 @@ def simulated_spec(spec: ClusterSpec) -> ClusterSpec | None:
     nodes = tuple(replace(node, name=hosts.get(node.name) or next(others, node.name)) for node in model.nodes)
     if model.sync == "quorum" and spec.sync != "quorum":  # the user's Patroni has no quorum mode
         model = replace(model, sync=spec.sync, sync_strict=None, sync_standbys=1)
-    with suppress(ValueError):  # keep the old names if another setting refers to them
+    # If another setting refers to the imported node names, renaming raises ValueError and the names are kept.
+    with suppress(ValueError):
         model = replace(model, nodes=nodes, watchdog=spec.watchdog)
     return model
 

@@ -1,4 +1,4 @@
-"""The system of clusters whose files run as written."""
+"""The ``as-written`` system: a kind of cluster whose lab runs the user's own configuration files."""
 
 from __future__ import annotations
 
@@ -79,7 +79,10 @@ _CORRECTION_COSTS = {
     "PostgreSQL's restart.",
     _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
 }
-"""The cost of the correction, for each review rule that has a failure cause of the same name."""
+"""The drawback of each review rule's correction, which is shown when that correction is offered as a remedy.
+
+Each key is the name of a review rule, and also the name under which a run reports the same problem as a cause.
+"""
 _ROLE_COMMIT_ADVICE = (
     "The clients' role or database lowers synchronous_commit (psql's \\drds shows that), or one node's own file does. "
     "Reset it there, and remove it from any script that sets it. Commits then wait for a standby."
@@ -164,14 +167,14 @@ class AsWrittenSystem(System[StackCluster]):
         return f"{lacking.message}; {lacking.hint}" if lacking else None
 
     def check(self, spec: ClusterSpec) -> None:
-        """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
+        """Reject a spec whose dataset cannot generate the requested rows, or whose data files cannot be loaded."""
         check_dataset(spec)
         check_data(spec)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the program versions that the user's hosts run, if the user allows that.
 
-        Return the spec with the lab's versions and their differences from the user's versions.
+        Return the spec, extended with the versions that the lab will run and with how they differ from the user's.
         """
         if self.illegal(spec):
             return spec
@@ -202,7 +205,7 @@ class AsWrittenSystem(System[StackCluster]):
         return programs.postgres_for(stack_of(spec), spec.version, EXTENSIONS.of(spec), own and own.parent)
 
     def server_build(self, spec: ClusterSpec) -> str:
-        """Return ``postgres``."""
+        """Return ``postgres``, the key in the ``bin`` setting that selects a custom build of the server."""
         return "postgres"
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
@@ -213,7 +216,7 @@ class AsWrittenSystem(System[StackCluster]):
         return facts_of(spec)["manager"] == "repmgr"  # conda-forge's PostgreSQL lacks repmgr's extension
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
-        """Return the failures of an assessment."""
+        """Return the failure scenarios that an assessment tests on this cluster."""
         return tuple(StackFailures(spec).failures())
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
@@ -223,8 +226,8 @@ class AsWrittenSystem(System[StackCluster]):
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the remedies to try for a symptom.
 
-        Usually these are the manager's remedies. If the run confirmed a review warning as the cause, its correction
-        comes first.
+        Usually these are the cluster manager's remedies. If the run showed that the cause is a problem that the
+        review also warns of (see ``_CORRECTION_COSTS``), the review's correction comes first.
         """
         stack = stack_of(spec)
         if {"leader-key-overwritten", "leader-key-taken-back"}.intersection(symptom.causes):
@@ -239,7 +242,10 @@ class AsWrittenSystem(System[StackCluster]):
         return (*proved, *(with_watchdog_warning(remedy, stack) for remedy in usable))
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return advice for a symptom: about a service, the clients' role, or else from the manager.
+        """Return advice for a symptom.
+
+        Advice about a service that caused the symptom is preferred, then advice about the clients' database role,
+        and then the cluster manager's advice.
 
         The manager's general advice for a missing failover or rejoin is omitted if the run found a cause, because the
         cause has its own advice.
@@ -304,11 +310,18 @@ class AsWrittenSystem(System[StackCluster]):
         return layout_of(cast("StackFacts", facts)) if isinstance(facts, dict) and "hosts" in facts else {}
 
     def log_rules(self) -> list[Path]:
-        """Return PostgreSQL's log rules, as a fallback. A run that reaches its workload uses its manager's rules."""
+        """Return the files of rules for interpreting PostgreSQL's logs.
+
+        They are only a fallback: a run that gets as far as starting its workload uses its cluster manager's rules.
+        """
         return system("streaming").log_rules()
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return all hosts for the target `ENTRY_HOST`, because any host may hold the clients' address."""
+        """Return the hosts that a fault's target may stand for: all hosts for `ENTRY_HOST`, and none for other targets.
+
+        `ENTRY_HOST` means the host that has the address to which clients connect, and any host may have that
+        address.
+        """
         return tuple(facts_of(spec)["hosts"]) if target == ENTRY_HOST else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
@@ -322,7 +335,7 @@ class AsWrittenSystem(System[StackCluster]):
         )
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
-        """Make the hosts, and return once the cluster is healthy and takes writes at its entry point."""
+        """Create the hosts, and return once the cluster is healthy and accepts writes at the clients' address."""
         stack = stack_of(spec)
         postgres = self.postgres(spec)
         chosen = LabPrograms(spec, stack, postgres)
@@ -362,7 +375,7 @@ def _correction(rule: str) -> Remedy:
 
 
 async def _publish_entry(cluster: StackCluster) -> None:
-    """Publish the clients' entry point on this machine, unless a pooler renames the database."""
+    """Make the address to which clients connect reachable from this machine, unless a pooler renames the database."""
     options = conninfo_to_dict(cluster.routes()[0].dsn)
     ends = zip(str(options["hostaddr"]).split(","), cycle(str(options.get("port", "")).split(",")))
     for number, (address, port) in enumerate(ends if options["dbname"] == cluster.spec.database else ()):

@@ -42,7 +42,11 @@ _SANDBOX: Final = re.compile(
     r"NoNewPrivileges|Private(Devices|Tmp)|Device(Policy|Allow)|LockPersonality|SystemCallArchitectures"
     r"|Protect(System|Home|Clock|Hostname|Kernel(Tunables|Modules|Logs))|Restrict(Realtime|SUIDSGID|Namespaces)"
 )
-"""Matches systemd's sandboxing directives. Most affect a service only if it does something listed in ``_BLOCKED``."""
+"""Matches systemd's sandboxing directives, which the lab ignores.
+
+Most of them matter only if the service's files use a command or a path that the directive would block. ``_BLOCKED``
+maps a pattern of directives to a pattern of such uses.
+"""
 _BLOCKED: Final = {
     # For a user other than root, most of these directives imply NoNewPrivileges.
     r"(?!PrivateTmp|Protect(System|Home)|Device).*": r"\b(sudo|su|doas|runuser|ping|arping|sysctl|modprobe)\s",
@@ -55,7 +59,7 @@ _NEEDLESS_CAPABILITIES: Final = {"CAP_NET_BIND_SERVICE", "CAP_IPC_LOCK", "CAP_SY
 
 
 def note_units(stack: Stack) -> None:
-    """Record the units that the lab supplies or lacks, and the directives that its service manager ignores."""
+    """Record for the report the systemd units that the lab supplies or lacks, and the directives that it ignores."""
     live = stack.live_settings.text if stack.live_settings else ""
     for host in stack.hosts:
         _note_absent_services(stack, host)
@@ -76,8 +80,9 @@ def _note_absent_services(stack: Stack, host: StackHost) -> None:
     for service in services:
         unit = service.unit
         if reason := skip_reason(service):
-            # A node or DCS that does not start makes the lab a different cluster, and the reason may just be a file
-            # that is missing from the copy.
+            # If Patroni, PostgreSQL or the DCS does not start on this host, the lab tests a different cluster from
+            # the user's. Mark that as able to change the results ("decisive"), because the cause may just be a file
+            # that is missing from the copied configuration.
             is_lost = service.program in {"patroni", "postgres", *STORES} - started
             stack.differ(host.name, reason, f"{unit.name}.service does not start", decisive=is_lost)
         for name in (

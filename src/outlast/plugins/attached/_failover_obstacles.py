@@ -1,4 +1,4 @@
-"""Decides which of the problems on the nodes' machines would prevent a failover, and to which node."""
+"""Decides which of the problems on the nodes' machines would prevent a failover to a given standby."""
 
 from __future__ import annotations
 
@@ -16,21 +16,23 @@ from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedNode
 LOG: Final = logging.getLogger(__name__)
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
-"""The rules to ignore here, because the candidate check before each fault has fresher evidence of these problems."""
+"""The problems to ignore here, because the standbys are tested for them again just before each fault."""
 _NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
 
 
 async def observe_once(cluster: AttachedServers) -> bool:
     """Inspect the nodes' machines unless ``cluster.node_hosts`` is already set. Return whether they were inspected.
 
-    Nothing is inspected during a fault, because the fault would be mistaken for a problem. Each run and each session
-    inspects the machines again, unless ``cluster.sound_hosts`` holds an earlier result without errors.
+    Nothing is inspected during a fault, because the fault would be mistaken for a problem. Each run and each
+    command inspects the machines again. The exception is an assessment, which passes on an earlier run's result in
+    ``cluster.sound_hosts`` if that result had no errors.
     """
     cluster.node_hosts = cluster.node_hosts or cluster.sound_hosts
     nodes = [node.name for node in cluster.attached.nodes if node.via]
     if not nodes or cluster.node_hosts is not None or cluster.machines.broken:
         return False
-    # These agents are separate from a session's, because a switchover needs no session.
+    # Start separate agents (Outlast's helper processes) on the machines. The cluster's own agents belong to the
+    # session that a drill opens, and a switchover runs without such a session.
     machines = Machines(cluster.attached, cluster.lab.folder, cluster)
     try:
         found = await observe_nodes(machines, nodes, node_count=len(cluster.attached.nodes))
@@ -49,7 +51,7 @@ def obstacles(
     """Return the errors that would keep a standby from taking over and serving clients.
 
     Args:
-        loses_host: Whether the other services on the primary's machine become unreachable too.
+        loses_host: Whether the fault takes down the primary's whole machine, including its other services.
     """
 
     def is_obstacle(problem: FactProblem) -> bool:

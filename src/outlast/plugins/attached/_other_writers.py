@@ -27,8 +27,9 @@ WHERE usename IS NOT NULL AND datname <> 'repmgr' AND application_name !~ '^({LO
     OR (state_change > now() - interval '1 min' AND query ~* '^\s*(insert|update|delete|merge)\s'
       AND strpos(query, '{LOAD_NAME}.') = 0))
 """
-# Counts the changed rows. The attached database is counted by table, because a database's counters include its
-# catalogs, which Outlast itself changes there.
+# Counts the changed rows: for each table in the database that Outlast connects to, and in total for each other
+# database. A database's total includes its system catalogs. It is useless for Outlast's database, because Outlast
+# itself changes the catalogs there.
 _COUNTERS: Final = f"""
 SELECT format('the table %I.%I', schemaname, relname), n_tup_ins + n_tup_upd + n_tup_del, true FROM pg_stat_user_tables
 WHERE schemaname NOT IN ('{LOAD_NAME}', 'repmgr') AND NOT starts_with(schemaname, 'pg_temp')
@@ -76,7 +77,11 @@ async def _evidence(primary: Connection) -> str:
 
 
 async def _watch(primary: Connection) -> tuple[str, list[str]]:
-    """Watch for one period. Return proof of another writer (or ""), and the other databases whose rows changed."""
+    """Watch the primary for up to ``WATCH_S``, and return two values.
+
+    The first describes proof of another writer, or is "". The second lists the other databases whose row counters
+    rose, which is not proof by itself.
+    """
     timeout_s, start_ns = scaled(LOOK_TIMEOUT_S), now_ns()
     before = {subject: count for subject, count, _ in await fetch_within(primary, _COUNTERS, timeout_s)}
     while seconds_between(start_ns, now_ns()) < WATCH_S:

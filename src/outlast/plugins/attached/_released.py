@@ -1,4 +1,4 @@
-"""A public function that Outlast itself does not use. It is kept for compatibility, and ``moved.txt`` exports it."""
+"""Holds a public function that Outlast no longer uses. ``moved.txt`` keeps its old import path working."""
 
 from __future__ import annotations
 

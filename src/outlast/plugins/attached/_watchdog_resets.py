@@ -15,7 +15,10 @@ _SIGNAL_FAULTS: Final = ("process_kill", "process_pause", "host_frozen", "host_p
 async def reset_warnings(
     cluster: AttachedServers, fault: str, targets: Sequence[str], params: Mapping[str, JSON]
 ) -> list[str]:
-    """Return a line for each target whose machine a watchdog will or may reset. Uses ``cluster.node_hosts``."""
+    """Return a warning for each target whose machine a watchdog will or may reset during the fault.
+
+    The state of the watchdogs is taken from the earlier inspection of the machines, ``cluster.node_hosts``.
+    """
     attachment, is_hook = cluster.attached.attachment, fault in cluster.attached.hooks
     if attachment is None or not attachment.feeds_watchdog or fault not in _SIGNAL_FAULTS:
         return []
@@ -31,8 +34,8 @@ async def reset_warnings(
         host = cluster.node_hosts.hosts.get(target) if cluster.node_hosts else None
         watchdog = host.watchdog if host else None
         if watchdog and watchdog.is_armed:
-            # After a power-off, a reset is only possible: the fault disarms the watchdog, unless its driver has
-            # nowayout.
+            # The power-off fault disarms the watchdog, so a reset happens only if the watchdog's driver has the
+            # nowayout option. The warning therefore says "may" for that fault.
             verb = "will" if stops_manager and not is_hook and fault != "host_power_off" else "may"
             lines.append(
                 f"{target}: the watchdog {watchdog.device} {verb} reset this host if {cause} for longer "

@@ -93,13 +93,16 @@ class AttachedCluster(AttachedServers):
         return kind if isinstance(kind, GuardedFault) else GuardedFault(kind, self)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Return the drill capped by ``limits``. Raises UnavailableError if the drill may not run."""
+        """Return the drill, reduced to fit the ``limits`` in the cluster file.
+
+        Raises UnavailableError if the drill may not run at all.
+        """
         from outlast.plugins.attached.safety_limits import limited
 
         return limited(drill, self.attached, self)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await ``work``, and abort it if the run exceeds ``limits`` or meets an ``abort_when`` condition."""
+        """Await ``work``, and abort it if the run exceeds the cluster file's ``limits`` or meets its ``abort_when``."""
         from outlast.plugins.attached.safety_limits import enforce_limits
 
         self.node_hosts = None  # each run observes the machines again
@@ -113,11 +116,11 @@ class AttachedCluster(AttachedServers):
         return session(self, faults=faults)
 
     def unreachable_machines(self) -> Sequence[str]:
-        """Return why an agent could not be started, or could not undo a fault, for each such machine."""
+        """Return an error for each machine on which Outlast's helper process could not start or undo a fault."""
         return list(self.machines.problems.values())
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the workload's schema, unless this session has already done so."""
+        """Check that the workloads can run here, and create their schema unless this command has already done so."""
         from outlast.plugins.attached import session
 
         for workload in workloads:
@@ -148,7 +151,7 @@ class AttachedCluster(AttachedServers):
         )
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:
-        """Return the connection string through each of ``client_machines``."""
+        """Return ``dsn`` once for each machine that clients connect from, changed to route through that machine."""
         return await self.machines.client_dsns(dsn)
 
     async def examine(self) -> list[Diagnosis]:
@@ -205,7 +208,8 @@ class ManagedCluster(AttachedCluster):
         found = await find_candidates(self, view)
         if reason := found.refusal(target):
             raise ClusterError(f"cannot switch over: {reason}", hint=found.hint)
-        # Let the manager choose by its own priorities only if it checks lag and every possible choice is safe.
+        # If no target was given, leave the choice to the manager only if the manager checks replication lag and
+        # every standby that it could choose is safe. Otherwise choose a standby that passed Outlast's own test.
         if target is None and not (getattr(self._manager, "checks_lag", False) and found.is_any_choice_safe):
             target = found.proven[0]
         await self._manager.switchover(old, target)

@@ -1,9 +1,9 @@
 """Checks that the addresses of an attached cluster still lead to it. Every action calls ``verify`` first.
 
 The servers are queried over SQL, and must report the system identifier that was pinned when the cluster was
-attached. A clone has the same identifier, so everything else through which Outlast acts is a ``Witness``,
-which must prove that it belongs to exactly these servers. The manager is a witness, and so is each transport
-to the nodes' machines.
+attached. A clone has the same identifier, so that is not enough. Outlast also acts through the cluster manager's
+API and through its access to the nodes' machines, such as SSH. Each of these implements ``Witness``, and must prove
+that it leads to exactly these servers.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _SAME_START_S: Final = 0.002
 
 
 class WrongTargetError(UnavailableError):
-    """An address leads to another cluster or node, or that cannot be ruled out. The action was not started."""
+    """Raised before an action starts if an address leads, or may lead, to the wrong cluster or node."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         usual = "correct the address in the cluster file, or repeat the original outlast attach command"
@@ -61,10 +61,16 @@ class ServerIdentity:
 
 
 class Witness(Protocol):
-    """Something through which Outlast acts on a cluster: a manager's endpoint, or a transport."""
+    """A way of acting on a cluster that can prove that it leads to the right servers.
+
+    Examples are the cluster manager's API and SSH access to the nodes' machines.
+    """
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
-        """Raise an OutlastError unless this witness belongs to ``servers``, which are keyed by node. Read-only."""
+        """Raise an OutlastError unless this API or machine access leads to ``servers``. This changes nothing.
+
+        ``servers`` holds the identity that each server reported over SQL, by node name.
+        """
         ...
 
 
@@ -99,7 +105,10 @@ async def _value(connection: Connection, query: str) -> Any:
 
 
 async def identify_all(dsns: Mapping[str, str]) -> tuple[dict[str, ServerIdentity], dict[str, str]]:
-    """Query servers concurrently. Return the identities of those that respond and the others' errors, by name."""
+    """Query servers concurrently, and return two mappings by server name.
+
+    The first has the identity of each server that responded. The second has the error of each server that did not.
+    """
     servers: dict[str, ServerIdentity] = {}
     silent: dict[str, str] = {}
 
@@ -118,8 +127,8 @@ class IdentityCheck:
 
     Args:
         dsns: The connection string of each node.
-        system_id: The pinned system identifier. If it is empty, the first one that a server reports is pinned
-            for this command.
+        system_id: The system identifier that every server must report. If it is empty, the first identifier that a
+            server reports is required for the rest of this command.
     """
 
     def __init__(self, dsns: Mapping[str, str], system_id: str) -> None:
@@ -130,14 +139,18 @@ class IdentityCheck:
     async def verify(
         self, witnesses: Sequence[Witness], targets: Sequence[str] | None = None
     ) -> dict[str, ServerIdentity]:
-        """Check that the servers and the witnesses belong to the cluster, and return the servers that respond.
+        """Check that the nodes' addresses still lead to this cluster, and return the servers that respond.
+
+        Each of ``witnesses``, such as the manager's API or SSH access, must prove that it leads to the same
+        servers.
 
         Args:
             targets: The nodes to be acted on. Each must respond, unless this command has verified it before.
                 None means the entire cluster, in which nodes may be down.
 
         Raises:
-            WrongTargetError: Something belongs to a different cluster, or a target cannot be identified.
+            WrongTargetError: A server or one of ``witnesses`` belongs to a different cluster, or a target cannot be
+                identified.
         """
         # retry once: a server may have restarted between two queries
         with contextlib.suppress(WrongTargetError):
@@ -166,7 +179,7 @@ class IdentityCheck:
     async def verify_route(self, dsn: str, servers: Mapping[str, ServerIdentity]) -> None:
         """Raise WrongTargetError if the clients' connection string does not lead to the verified servers.
 
-        Raises psycopg.Error or OSError if it is unreachable.
+        Raises psycopg.Error or OSError if no server can be reached through the connection string.
         """
         reached = await identify(dsn)
         self._check_system_id("the client connection string", reached)

@@ -40,10 +40,11 @@ SIZE_BYTES: Final = f"SELECT coalesce(sum(pg_total_relation_size(name)), 0)::int
 
 
 async def create(primary: Connection, members: Collection[str]) -> bool:
-    """Create the schema, replacing one left by an earlier run. Return whether it has a dedicated role.
+    """Create the workload's schema, replacing any that an earlier run left. Return whether a new role owns it.
 
-    If the user may not create roles, the user owns the schema instead. Raises UnavailableError if a privilege
-    is missing or the name is taken, and psycopg.Error.
+    If the user may not create roles, the user owns the schema instead. Raises UnavailableError if the user may not
+    create a schema, or if a schema or role that is not Outlast's has the name. Raises psycopg.Error if a statement
+    fails.
 
     Args:
         members: Additional users who may assume the role.
@@ -74,7 +75,8 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
             await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
             await primary.execute(f"COMMENT ON ROLE {LOAD_NAME} IS '{MARK}'")
             for member in (sql.SQL("CURRENT_USER"), *map(sql.Identifier, members)):
-                # Send UTF-8 whatever the database's encoding, because the user logs in with those bytes.
+                # Send the role's name as UTF-8 whatever the database's encoding is. The user logs in with the UTF-8
+                # bytes of the name, so only those bytes match the role.
                 await primary.execute(f"GRANT {LOAD_NAME} TO {member.as_string()}".encode())
         owner = LOAD_NAME if creates_roles else "CURRENT_USER"
         await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")
@@ -104,8 +106,8 @@ async def drop(primary: Connection) -> list[str]:
 
 async def active_clients(primary: Connection) -> int:
     """Return how many workload clients, from any machine, were active in the last 3 s. Raises psycopg.Error."""
-    # Also require the schema: a pooler's connections keep an earlier client's application_name, but no workload runs
-    # without its schema.
+    # A pooler's connections keep an earlier client's application_name, so the name alone could count clients that
+    # are gone. Also require the workload's schema to exist, because no workload runs without it.
     is_active = f"state_change > now() - interval '3 s' AND to_regnamespace('{LOAD_NAME}') IS NOT NULL"
     return len(await _rows(primary, f"{_CLIENTS} AND {is_active}"))
 

@@ -42,7 +42,7 @@ class SyncReading:
     """A cluster's synchronous replication mode. A value that could not be read is None.
 
     Attributes:
-        mode: The mode, as in a cluster's ``sync`` key.
+        mode: The mode, with the values of the ``sync`` key in a cluster file, or ``unknown``.
         standbys: How many confirmations a commit is configured to wait for.
         strict: Whether commits block when too few standbys are left.
         names: The primary's synchronous_standby_names.
@@ -94,7 +94,8 @@ async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncRead
 def reading_of(settings: Mapping[str, str], policy: SyncPolicy | None) -> SyncReading:
     """Derive the mode from a primary's settings and a manager's policy.
 
-    If the manager's mode is off, synchronous_standby_names may still be set manually, so the primary decides.
+    If the manager's mode is off, synchronous_standby_names may still have been set manually. The mode is then taken
+    from that setting on the primary.
     """
     names, commit = settings.get("synchronous_standby_names"), settings.get("synchronous_commit")
     if policy is not None and policy.mode != "off":

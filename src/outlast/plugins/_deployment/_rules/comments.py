@@ -1,4 +1,4 @@
-"""Rules for the comments that turn rules off."""
+"""The review rule that checks ``outlast: ignore`` comments, with which a user's file turns other rules off."""
 
 from __future__ import annotations
 

@@ -51,7 +51,7 @@ def check_copies(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _witness_files(deployment: Deployment) -> set[str]:
-    """Return the repmgr and PostgreSQL files of the witness hosts.
+    """Return the repmgr and PostgreSQL files of the hosts that run a repmgr witness.
 
     These files may differ, because a witness holds no data and is never promoted.
     """
@@ -80,7 +80,9 @@ def _changed_on_one_host(files: Sequence[ComparableFile]) -> Iterator[Problem]:
 
 
 def _counterpart(usual: ComparableSetting, unique: Sequence[ComparableSetting]) -> ComparableSetting | None:
-    """Return the setting that a host has in place of ``usual``, or None.
+    """Return the setting that a host has instead of ``usual``, the value on all other hosts, or None.
+
+    ``unique`` holds the settings that only this host has.
 
     The items of a list all have the same name, so the most similar value is chosen among them.
     """

@@ -123,8 +123,8 @@ def _script_problems(
 ) -> Iterator[Problem]:
     """Yield the encoding problems of a script.
 
-    Only the ``#!`` line must be acceptable to the kernel. An interpreter that is started explicitly may
-    tolerate the flaw.
+    The kernel reads only the ``#!`` line, and only if the script is executed directly. A flaw in a later line, or
+    in a script that is run as in ``sh script``, may be harmless. It is at most reported as uncertain.
     """
     is_shell = re.search(r"sh\b", script.as_written.text.partition("\n")[0]) is not None
     for flaw, line in fatal_flaws("script", script.written_content).items():

@@ -54,7 +54,7 @@ def check_readable(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_placed(deployment: Deployment) -> Iterator[Problem]:
-    """Report why loose files could not be assigned to hosts, which some checks require."""
+    """Report why the user's files could not be assigned to hosts. Some rules need to know each file's host."""
     if error := deployment.placement_error:
         is_limit = isinstance(error, PlacementLimitError)
         words = {
@@ -130,6 +130,6 @@ NO_MANAGER: Final = ReviewRule(
 
 @NO_MANAGER
 def check_manager(deployment: Deployment) -> Iterator[Problem]:
-    """Report hosts among which no cluster manager is configured, because a clean review would be misleading."""
+    """Report that no host has a cluster manager's configuration, because a review without findings would mislead."""
     if deployment.stack.hosts and not any(map(deployment.configured, ("patroni", "repmgrd", "pgpool"))):
         yield Problem(FileSetting("", deployment.stack.origin))

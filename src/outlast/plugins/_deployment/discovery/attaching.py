@@ -22,8 +22,9 @@ from outlast.plugins._deployment.discovery.serving import (
 def attach_files(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> list[FoundFile]:
     """Add each file to the clusters that it belongs to, and return the files that belong to no cluster.
 
-    A file belongs to the clusters near it in the directory tree. A more distant file must either mention a
-    cluster that has no file of that kind yet, or share a directory with a file that does.
+    A file belongs to the clusters near it in the directory tree. A more distant file is added if it mentions the
+    cluster and the cluster has no file of that kind yet. The other files in the same directory as such a distant
+    file can then be added too.
     """
     owners = {file: near_owners(file, clusters) for file in files}
     _drop_guessed_live_settings(owners, clusters)
@@ -50,8 +51,8 @@ def _drop_guessed_live_settings(
 ) -> None:
     """Remove ambiguous ``patronictl show-config`` dumps from ``owners``.
 
-    If several different dumps could belong to a cluster, the cluster keeps a dump only if the user named the
-    file or its path is the single best match.
+    A dump does not name its cluster. If several different dumps could belong to one cluster, a dump stays assigned
+    only if the user named it on the command line, or if its path matches the cluster better than the others do.
     """
     dumps = [file for file in owners if file.kind == "patronictl"]
     for cluster in clusters:
@@ -72,7 +73,7 @@ def _claim_of(cluster: LooseCluster, dump: FoundFile) -> tuple[int, ...]:
 
 
 def _owners_of_parts(main: FoundFile, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
-    """Return the clusters whose backends are in a directory such as conf.d, beside an haproxy.cfg."""
+    """If ``main`` is an haproxy.cfg, return the clusters that own an HAProxy file in a ``*.d`` directory beside it."""
 
     def is_part(file: FoundFile) -> bool:
         directory = file.listed.parts[:-1]
@@ -117,7 +118,8 @@ def _owners_of_live_settings(file: FoundFile, clusters: Sequence[LooseCluster]) 
 def _far_owners(file: FoundFile, clusters: Sequence[LooseCluster], *, is_owned: bool) -> list[LooseCluster]:
     possible = [cluster for cluster in clusters if not cluster.excludes(file.listed)]
     if is_owned:
-        # Require a host name with a dot, because unrelated projects use the same short names, such as etcd.
+        # The file already belongs to a nearby cluster. Add it to a distant one too only if it mentions a host of
+        # that cluster whose name has a dot, because unrelated projects use the same short names, such as etcd.
         possible = [cluster for cluster in possible if _has_full_names(cluster, file)]
     served = _served(file, possible)
     if file.kind not in STORE_KINDS:
@@ -159,7 +161,8 @@ def _can_use(cluster: LooseCluster, file: FoundFile) -> bool:
         return any(member.store_kind in (file.kind, "") for member in cluster.members if member.key.namespace)
     if file.kind in ("variables", "vip-manager"):
         return cluster.members[0].file.kind == "patroni"
-    if file.kind == "haproxy":  # HAProxy's configuration may be split over several files.
+    # HAProxy's configuration may be split over several files, so also accept a part in conf.d without servers.
+    if file.kind == "haproxy":
         return fronts_postgres(file) or (
             file.listed.parts[-2:-1] == ("conf.d",) and "server" not in file.words
         )

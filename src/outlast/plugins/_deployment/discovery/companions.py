@@ -29,11 +29,14 @@ _RELATIVE_PATH: Final = re.compile(
     r"""(?m)^[ \t]*(?:[%!]?include\w*|auth_(?:hba_)?file|recovery_1st_stage_command|custom_conf)[ =:]+["']?([\w./-]+)"""
 )
 _STANDARD_NAMES: Final = ("postgresql.conf", "pg_hba.conf")
-"""File names that are too common to identify a companion by name alone."""
+"""The names of PostgreSQL's own files. A recognised file with such a name is not indexed as a possible companion.
+
+These names are so common that a reference to one does not identify a particular file.
+"""
 
 
 class CompanionFinder:
-    """Finds the companion files of clusters, using an index of the listed files by name.
+    """Finds a cluster's companion files: the scripts, password files and others that its configuration needs.
 
     Args:
         recognised: The files that were already recognised, by path.
@@ -80,7 +83,11 @@ class CompanionFinder:
                 cluster.add(self.companion(file))
 
     def companion(self, file: ListedFile) -> FoundFile:
-        """Return a listed file as a companion. A template gets no format, because a script must render it first."""
+        """Return a listed file as a ``FoundFile`` that can be added to a cluster.
+
+        A recognised file keeps its format. A template does not, because it is not valid until a script has rendered
+        it.
+        """
         known = self._recognised.get(file.path)
         return known if known and known.kind and not known.is_template else as_companion(file)
 
@@ -98,7 +105,8 @@ def _names_of(file: ListedFile) -> Iterator[str]:
 
 
 def _names_in(file: FoundFile) -> set[str]:
-    # The paths in these files are on other machines, or do not concern the cluster's programs.
+    # Do not follow the paths in Compose files and setup scripts. They are on other machines, or do not concern the
+    # cluster's programs.
     if file.kind in ("compose", "setup"):
         return set()
     paths = _ABSOLUTE_PATH.findall(file.code) + _RELATIVE_PATH.findall(file.code)
@@ -113,7 +121,8 @@ def _tree_of(file: ListedFile) -> tuple[str, ...]:
 def _is_awaited(file: ListedFile, cluster: LooseCluster) -> bool:
     """Return whether a cluster would use a file that has a conventional name.
 
-    Files in ``conf.d`` are used only without Patroni, when the lab's postgresql.conf includes that directory.
+    A file in ``conf.d`` is used only in a cluster without Patroni, because only then does the lab's postgresql.conf
+    include that directory.
     """
     return file.parts[-2:-1] != ("conf.d",) or not cluster.has("patroni")
 
@@ -121,7 +130,8 @@ def _is_awaited(file: ListedFile, cluster: LooseCluster) -> bool:
 def _may_be_named(file: ListedFile, cluster: LooseCluster, clusters: Sequence[LooseCluster]) -> bool:
     """Return whether a reference in the cluster's files may mean this file.
 
-    A generic name such as ``data`` or ``conf.d`` identifies a file only if the file is near the cluster.
+    A generic name such as ``data`` or ``conf.d`` identifies a file only if the file is near the cluster's own files
+    in the directory tree.
     """
     is_specific = "." in file.name and file.parts[-2:-1] != ("conf.d",)
     return cluster in closest_clusters(file, clusters) and (is_specific or cluster.is_near(file))

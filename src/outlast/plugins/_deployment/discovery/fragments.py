@@ -32,7 +32,9 @@ _PATRONI_KEYS: Final = frozenset(
 
 
 def find_fragmented(listed: Sequence[ListedFile], found: Mapping[str, FoundFile]) -> list[FoundFile]:
-    """Return the first file of each directory that Patroni merges, with the other files as its ``fragments``.
+    """Return one entry for each directory whose YAML files Patroni merges into one node's configuration.
+
+    The entry is the directory's first file by name. Its ``fragments`` attribute holds the other files.
 
     Args:
         found: The recognised files, by path.
@@ -54,7 +56,7 @@ def find_fragmented(listed: Sequence[ListedFile], found: Mapping[str, FoundFile]
 
 
 def _may_be_fragments(files: Sequence[ListedFile], found: Mapping[str, FoundFile]) -> bool:
-    """Rule out most directories without reading any more files."""
+    """Return whether a directory's files may be parts of one Patroni configuration, without reading more files."""
     if not 1 < len(files) <= _FRAGMENTS_MAX:
         return False
     kinds = {found[file.path].kind for file in files if file.path in found}
@@ -72,8 +74,8 @@ def _are_named_as_parts(files: Sequence[ListedFile]) -> bool:
 def _are_fragments(files: Sequence[FoundFile]) -> bool:
     """Return whether some files together describe one node.
 
-    Unless the files are named like fragments, the evidence required is that ``scope`` and ``name`` are in
-    different files.
+    File names such as ``10-base.yml``, or a directory such as ``patroni.d``, suggest that they do. Without such
+    names, ``scope`` and ``name`` must be set in different files.
     """
     if any(file.is_template for file in files):
         return False

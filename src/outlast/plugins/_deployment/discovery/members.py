@@ -49,7 +49,8 @@ class ClusterMember:
         store_section: The section of the file that configures the DCS, or "".
         version: The major version of PostgreSQL that occurs in ``bin_dir`` or ``data_dir``, or "".
         is_standby: Whether the member bootstraps a standby cluster, or None if it has no ``bootstrap.dcs``.
-        project: The Compose file or the directory of hosts that starts the member, or "".
+        project: The Compose file that starts the member, or the directory that holds its host's subdirectory, or
+            "".
         service: The member's name in that project.
         variables: The container's environment variables whose values the project sets.
     """
@@ -77,7 +78,7 @@ class ClusterMember:
 
     @cached_property
     def series(self) -> str:
-        """The file's path with numbers and the node's names masked, so that files of one series compare equal."""
+        """The file's path with numbers and node names masked, so that ``db1.yml`` and ``db2.yml`` compare equal."""
         return without_numbers(self.file.listed.parts, [self.name, *self.hosts])
 
 

@@ -1,4 +1,4 @@
-"""Gives each cluster a unique name, which changes only if another cluster would get the same name."""
+"""Gives each cluster that was found a unique name. A name is extended only if it would clash with another."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def cluster_names(clusters: Sequence[tuple[Sequence[ClusterMember], Path]]) -> l
 
 
 def _scope_of(members: Sequence[ClusterMember]) -> str:
-    """Return the scope that most members have, unless it is a placeholder."""
+    """Return the members' most common Patroni scope, with any Citus group, or "" if it is missing or a placeholder."""
     keys = Counter(member.key for member in members if member.key.scope)
     if not keys or re.search(r"[$%{<]", (key := keys.most_common(1)[0][0]).scope):
         return ""

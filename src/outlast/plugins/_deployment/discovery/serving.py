@@ -41,8 +41,8 @@ def fronts_postgres(file: FoundFile) -> bool:
 def may_front_postgres(file: FoundFile) -> bool:
     """Return whether an haproxy.cfg has a backend that may be PostgreSQL's.
 
-    Unlike ``fronts_postgres``, this accepts a misconfigured backend that only its health check's path
-    identifies.
+    Unlike ``fronts_postgres``, this also accepts a misconfigured backend whose only link to PostgreSQL is that its
+    health check requests a path of Patroni's API.
     """
     return fronts_postgres(file) or any(section.may_lead_to_patroni for section in _backends(file.source))
 
@@ -58,7 +58,9 @@ def backend_hosts(files: Iterable[FoundFile]) -> set[frozenset[str]]:
 
 
 def served_by(file: FoundFile, groups: Sequence[Group], own_hosts: Collection[str] = ()) -> list[Group]:
-    """Return the groups whose hosts a file mentions.
+    """Return the clusters that a proxy or DCS file serves, judging by the hosts that the file mentions.
+
+    Each of ``groups`` is the list of one cluster's members.
 
     Args:
         own_hosts: The names of the host that the file is on, if they are known.
@@ -77,14 +79,17 @@ def _store_hosts(group: Group, kind: str) -> set[str]:
 
 
 def _is_outdone(group: Group, groups: Sequence[Group], words: Collection[str]) -> bool:
-    """Return whether a file mentions the port of another cluster on the same hosts, but not this group's port."""
+    """Return whether a file mentions the port of another cluster on the same hosts, but not the port of ``group``.
+
+    ``words`` are the words in the file. Each group is the list of one cluster's members.
+    """
     hosts = {host for member in group for host in member.hosts if host in words}
     rivals = (member for other in groups for member in other if member.hosts & hosts)
     return not names_port(group, words) and any(str(member.port) in words for member in rivals)
 
 
 def names_port(group: Group, words: Collection[str]) -> bool:
-    """Return whether ``words`` contains the port of one of the group's servers."""
+    """Return whether ``words``, the words in a file, include the PostgreSQL port of one of a cluster's members."""
     return any(str(member.port) in words for member in group)
 
 
@@ -103,7 +108,7 @@ def _served_by_haproxy(backends: Sequence[Section], groups: Sequence[Group]) -> 
 
 
 def _nodes_of(group: Group, addresses: AddressBook) -> list[NodeEndpoint]:
-    """Return a group's node endpoints. A member without a host is assumed to run on the proxy's host."""
+    """Return the endpoints of a cluster's members. A member without a host is assumed to run on the proxy's host."""
     return [
         NodeEndpoint("", addresses.machine(host), member.port, member.api_port)
         for member in group

@@ -1,4 +1,4 @@
-"""Lists the files under the path arguments, and finds the directories of hosts among them.
+"""Lists the files under the paths that the user gave, and finds any "directory of hosts" among them.
 
 A directory of hosts has a ``hosts`` file and one subdirectory for each host.
 """
@@ -63,8 +63,9 @@ class FileListing:
 
     Attributes:
         top: The absolute path of the arguments' common parent directory.
-        loose: The files outside any directory of hosts.
-        on_hosts: The files inside a directory of hosts.
+        loose: The files that are not in ``on_hosts``. Their location does not show which host uses them.
+        on_hosts: The files of a "directory of hosts", which has a ``hosts`` file and one subdirectory for each
+            host.
     """
 
     top: str
@@ -137,7 +138,10 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
 
 
 def has_hosts(path: str) -> bool:
-    """Return whether a path is a directory of hosts. An Ansible inventory may be named ``hosts`` too."""
+    """Return whether a directory has a ``hosts`` file and a host's subdirectory, such as ``db1/etc``.
+
+    An Ansible inventory may also be named ``hosts``, and does not count.
+    """
     try:
         is_shaped = Path(path, "hosts").is_file() and any(Path(path).glob("*/etc"))
     except OSError:
@@ -146,7 +150,7 @@ def has_hosts(path: str) -> bool:
 
 
 def _holds_hosts(directory: str, *, is_named: bool) -> bool:
-    """Return whether a directory is a directory of hosts.
+    """Return whether a directory has a ``hosts`` file and one subdirectory for each host.
 
     Unless the user named the directory, its ``hosts`` file must also list one of the subdirectories.
     """

@@ -48,7 +48,11 @@ async def together(jobs: Iterable[Awaitable[T]]) -> list[T]:
 
 
 async def survey_hosts(accesses: Sequence[MachineAccess]) -> list[LiveHost]:
-    """Return the hosts with their units and processes. Raises HostError, or ConfigError if two are the same."""
+    """Return the hosts with their systemd units and processes.
+
+    Raises HostError if a host cannot be read, and ConfigError if two hosts have the same name or are the same
+    machine.
+    """
     hosts = await together(map(survey, accesses))
     counts = Counter(host.facts.name for host in hosts)
     for host in hosts:
@@ -81,7 +85,10 @@ def _qualified_name(host: LiveHost) -> str:
 
 
 async def observe(hosts: Sequence[LiveHost]) -> ClusterFacts:
-    """Complete the facts of some surveyed hosts. Raises HostError if one stops answering."""
+    """Collect the remaining facts about the hosts that ``survey_hosts`` returned.
+
+    Raises HostError if a host stops answering.
+    """
     poolers = filter(None, (host.service("pgbouncer") for host in hosts))
     queries = (pooler.pgbouncer.value("auth_query") for pooler in poolers)
     function = next(filter(None, map(auth_function_name, queries)), None)

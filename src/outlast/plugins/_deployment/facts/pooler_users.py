@@ -1,6 +1,7 @@
 """Compares the passwords of the nodes' PgBouncers with each other and with the passwords in PostgreSQL.
 
-Pooled connections hide a wrong password until the next failover. The passwords are never written to disk.
+A wrong password goes unnoticed while PgBouncer reuses its open server connections, and only fails when a failover
+forces new logins. The passwords are never written to disk.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _SCRAM: Final = re.compile(r"SCRAM-SHA-256\$([1-9]\d{0,5}):([\w+/]+=*)\$([\w+/]+
 
 
 async def compare_pooler_users(hosts: Sequence[LiveHost]) -> None:
-    """Record the users whose passwords differ."""
+    """Record in each host's facts the PgBouncer users whose passwords differ from another node's or PostgreSQL's."""
     nodes = sorted((host for host in hosts if host.facts.server), key=lambda host: host.facts.is_standby)
     hashes = {role: secret for node in nodes for role, secret in node.password_hashes.items()}
     reference: dict[str, str] | None = None
@@ -65,7 +66,11 @@ def _stale_users(pooler: LiveService, users: Mapping[str, str], hashes: Mapping[
 
 
 def is_stale(role: str, secret: str, stored: str) -> bool:
-    """Return whether PgBouncer certainly cannot log in with its secret. Source: its manual, "auth_file"."""
+    """Return whether PgBouncer certainly cannot log in to PostgreSQL as ``role``.
+
+    ``secret`` is the password or hash in PgBouncer's auth_file, and ``stored`` is the hash in pg_authid. Source:
+    PgBouncer's manual, "auth_file".
+    """
     if _MD5.fullmatch(secret) or secret.startswith("SCRAM-"):
         return secret != stored
     # An empty password may be supplied elsewhere, and a non-ASCII one would need SASLprep.

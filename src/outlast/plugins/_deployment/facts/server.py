@@ -106,8 +106,8 @@ WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalo
 _UNLOGGED: Final = """
 SELECT current_database() || '.' || oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' LIMIT 1
 """
-# A standby has a copy of the primary's catalogs, so this query also finds the libraries that it would need as
-# primary.
+# Finds the shared libraries that are needed but not installed. A standby has a copy of the primary's catalogs, so
+# on a standby this also finds the libraries that it would need after a promotion.
 _MISSING_LIBRARIES: Final = r"""
 SELECT json_agg(DISTINCT library) FROM (
   SELECT probin FROM pg_proc WHERE probin IS NOT NULL
@@ -148,7 +148,10 @@ class ServerSession:
         self._logins: list[dict[str, str]] = []
 
     async def observe(self) -> dict[str, str]:
-        """Record the server's facts, and return the settings that name files and commands. Those are not saved."""
+        """Record the server's state in the host's facts, and return the settings that name files and commands.
+
+        The returned settings are not added to the saved facts, except for the paths of the configuration files.
+        """
         subject = "PostgreSQL's settings, replication and archiver"
         if (records := await self._postgres.ask(subject, _PID_FILE, [self._postgres.directory])) is None:
             return {}

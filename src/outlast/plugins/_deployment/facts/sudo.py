@@ -13,8 +13,8 @@ from outlast.plugins._deployment.commands import ProgramCall
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import ask
 
-# Root lists the rules on the user's behalf, because sudo logs an incident when a user without rules runs sudo
-# -l.
+# List the sudo rules of the service's user as root. If that user ran `sudo -l` and had no rules, sudo would log a
+# security incident.
 _LIST: Final = r"""
 command -v sudo >/dev/null || record fact missing
 record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat

@@ -105,7 +105,7 @@ def parse_watchdog_mode(value: object) -> Literal["required", "automatic", "off"
 
 
 def split_address(address: str, default_port: int | None) -> tuple[str, int | None]:
-    """Return the hosts, separated by commas, and the port of ``listen`` or a similar setting."""
+    """Split a ``host1,host2:port`` value, such as ``listen``, into its comma-separated hosts and its port."""
     hosts, colon, port = address.strip().rpartition(":")
     if not colon:
         return port, default_port

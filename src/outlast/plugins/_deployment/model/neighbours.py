@@ -16,15 +16,17 @@ class NeighbourCluster:
     Attributes:
         nodes: The other cluster's servers, with their hosts as written in its files.
         etcd_files: The files of the other cluster's etcd members.
-        shares_proxy: Whether the two clusters share an haproxy.cfg and are not variants of one cluster.
-        is_standby: Whether either cluster is a standby cluster. One backend may then lead to both.
+        shares_proxy: Whether the two clusters share an haproxy.cfg. False if they are only variants, that is,
+            alternative configurations of one cluster.
+        is_standby: Whether either cluster is a Patroni standby cluster. One HAProxy backend may then list the
+            servers of both.
         is_citus_peer: Whether both are groups of one Citus cluster.
-        contested_files: The real paths of the files that may belong only to the other cluster, because that
-            cluster is a variant of the one under review.
-        shared_stores: The hosts of a DCS in which both have the same scope and namespace, for different
-            nodes.
-        is_other_environment: Whether the clusters' paths name different environments, so both are meant to
-            run.
+        contested_files: The real paths of the other cluster's files, if that cluster is a variant of the one under
+            review and it is unclear which of the two each file belongs to.
+        shared_stores: The DCS hosts on which both clusters use the same scope and namespace, although they have
+            different nodes.
+        is_other_environment: Whether the clusters' paths name different environments, such as staging and
+            production. Both clusters are then meant to run, so they are not variants.
     """
 
     name: str

@@ -15,11 +15,12 @@ class DatabaseNode:
     Attributes:
         manager: ``patroni``, ``repmgr`` or ``pgpool``.
         version: PostgreSQL's major version; see ``servers.major_version``.
-        port_setting: The setting in the manager's file that gives the server's port, or None if the manager
-            itself configures the server to listen on that port.
+        port_setting: The setting that tells the manager on which port to reach the server. None if the manager also
+            sets the port on which the server listens, so that the two cannot disagree.
         manager_sets_sync: Whether the manager writes synchronous_standby_names.
         hba: The server's pg_hba lines, if they are known.
-        logins: The database and user of each connection that the node makes to the primary, by purpose.
+        logins: The (database, user) of each connection that the node makes to the primary, by purpose, such as
+            ``replication``.
     """
 
     name: str

@@ -17,7 +17,7 @@ _ENUM_BOOLEANS: Final = ("on", "off", "true", "false", "yes", "no", "1", "0")
 _HIDDEN_CHOICES: Final = {"replica": ("archive", "hot_standby"), "debug2": ("debug", "info")}
 """The valid choices that pg_settings hides and Patroni's table therefore lacks.
 
-An enumeration whose choices include one of these keys also accepts that key's values.
+For example, a parameter that has the choice ``replica`` also accepts ``archive`` and ``hot_standby``.
 """
 
 
@@ -69,16 +69,15 @@ class ParameterType:
 def parameter_types() -> Mapping[str, Sequence[ParameterType]]:
     """Return the types of each parameter, by its name in lower case."""
     content = (files("patroni") / "postgresql/available_parameters/0_postgres.yml").read_bytes()
-    table = yaml.load(
-        content, getattr(yaml, "CBaseLoader", yaml.BaseLoader)
-    )  # The base loader is faster, because it leaves all values as strings.
+    # The base loader is faster than the safe loader, because it leaves all values as strings.
+    table = yaml.load(content, getattr(yaml, "CBaseLoader", yaml.BaseLoader))
     return {
         name.lower(): list(map(_type_of, forms)) for part in table.values() for name, forms in part.items()
     }
 
 
 def is_newer_than_table(version: int | None) -> bool:
-    """Return whether a version may have parameters and values that the table lacks."""
+    """Return whether a PostgreSQL major version is newer than Patroni's table, which may then lack its parameters."""
     return version is not None and all(
         form.since < version for forms in parameter_types().values() for form in forms
     )

@@ -69,8 +69,8 @@ class DcsEndpoint:
     Attributes:
         port: The port, or None if it is not a number.
         scheme: ``http`` or ``https``, or "" for ZooKeeper and Raft.
-        at: The setting that lists the endpoint. The setting has no value for Consul's default, which is the
-            local agent.
+        at: The setting that lists the endpoint. If the endpoint is Consul's default, the local agent, this setting
+            has no value.
     """
 
     host: str
@@ -84,7 +84,7 @@ class PatroniLocalConfig:
     """One node's configuration.
 
     Attributes:
-        stated: The result of ``read_local_settings``.
+        stated: The settings as written in the node's files and environment variables, from ``read_local_settings``.
         version: The node's release of Patroni, or "" for the newest.
     """
 
@@ -136,7 +136,7 @@ class PatroniLocalConfig:
 
     @cached_property
     def dcs_endpoints(self) -> list[DcsEndpoint]:
-        """The members or proxies that the node connects to first. For Raft, these include the node itself."""
+        """The DCS members or proxies that the node connects to first. For Raft, these include the node itself."""
         kind = self.dcs_kind
         section = self.settings.below(kind)
         key = next((key for key in _ENDPOINT_KEYS.get(kind, ()) if section[key]), "host")
@@ -168,7 +168,8 @@ class PatroniLocalConfig:
     def barring_tag(self, role: Literal["failover", "sync"]) -> FileSetting | None:
         """Return the tag that bars the node from promotion or from being a synchronous standby, or None.
 
-        As in Patroni, any non-empty string counts as true.
+        The tag is ``nofailover`` or ``nosync`` if that is true, where any non-empty string counts as true, as in
+        Patroni. If that tag is not set, it is ``failover_priority`` or ``sync_priority`` with a value of 0 or less.
         """
         switch, priority = self.settings[f"tags.no{role}"], self.settings[f"tags.{role}_priority"]
         if switch:
@@ -216,7 +217,7 @@ class PatroniLocalConfig:
 
     @property
     def has_old_logins(self) -> bool:
-        """Whether the node's roles are in the section ``postgresql`` itself, as before Patroni 1.0."""
+        """Whether the logins are directly under ``postgresql``, as before Patroni 1.0, not under ``authentication``."""
         roles = ("superuser", "replication", "pg_rewind")
         is_new = any(key.startswith("postgresql.authentication") for key in self.settings.entries)
         return not is_new and any(self.settings[f"postgresql.{role}"] for role in roles)
@@ -251,8 +252,8 @@ class PatroniLocalConfig:
     def postgresql(self, dynamic: PatroniDynamicConfig) -> FileSettings:
         """Return the node's effective ``postgresql`` section. A key in the node's file replaces the key in the DCS.
 
-        The ``parameters`` of both are merged instead. Parameters that Patroni ignores are left out, and
-        Patroni's defaults are not added.
+        The exception is ``parameters``, which is merged parameter by parameter. Parameters that Patroni ignores are
+        left out, and Patroni's defaults are not added.
         """
         own, shared = self.settings.below("postgresql"), dynamic.settings.below("postgresql")
         own.entries.pop("use_slots", None)

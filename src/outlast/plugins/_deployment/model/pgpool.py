@@ -110,7 +110,7 @@ class PgpoolInstance:
 
     @classmethod
     def of(cls, service: HostService) -> PgpoolInstance:
-        """Return the instance as the user wrote it."""
+        """Return the instance with the settings in the user's original files, without the lab's changes."""
         return cls(read_settings(service.host, "pgpool", service.config))
 
     @classmethod
@@ -173,16 +173,18 @@ class PgpoolInstance:
 
     @property
     def follows_endpoint(self) -> bool:
-        """Whether it leaves failover to a service that moves the primary's address, as Aurora or Kubernetes does.
+        """Whether Pgpool-II leaves failover to a service that moves the primary's address, as Aurora does.
 
-        Source: its manual, "Aurora Configuration Example".
+        A Kubernetes Service does the same.
+
+        Source: Pgpool-II's manual, "Aurora Configuration Example".
         """
         flags = [backend.flags for backend in self.backends]
         has_writer = any(own & {"ALWAYS_PRIMARY", "ALWAYS_MASTER"} for own in flags)
         return has_writer and all("DISALLOW_TO_FAILOVER" in own for own in flags)
 
     def delays(self) -> Iterator[tuple[str, float]]:
-        """Yield the name and the seconds of each wait before Pgpool-II replaces a primary or the watchdog's leader."""
+        """Yield (description, seconds) for each delay before Pgpool-II replaces a failed primary or watchdog leader."""
         backends = self.backends or [PgpoolBackend(0, self.settings)]
         yield "Pgpool-II's health checks", max(backend.detection_s for backend in backends)
         if self.is_on("use_watchdog"):

@@ -40,7 +40,7 @@ DEFAULTS: Final = {
     "replication_lag_critical": "600",
 }
 _CONNECT_TIMEOUT_S: Final = 2
-"""The timeout in seconds that repmgr adds to its connections, but not its pings, if conninfo sets none."""
+"""The connect_timeout that repmgr uses if ``conninfo`` sets none. repmgr does not apply it to its pings."""
 _INTEGER: Final = re.compile(r"\s*[-+]?[0-9]{1,10}")
 """Matches the leading digits of an integer. repmgr ignores whatever follows them, so ``1min`` is 1."""
 
@@ -60,7 +60,7 @@ class RepmgrNode:
 
     @classmethod
     def of(cls, service: HostService) -> RepmgrNode:
-        """Return the node as the user wrote it."""
+        """Return the node with the settings in the user's original files, without the lab's changes."""
         host = service.host
         settings = read_settings(host, "repmgr", service.config)
         postgres = major_version(host, settings["pg_bindir"].text, settings["data_directory"].text)
@@ -68,7 +68,10 @@ class RepmgrNode:
 
     @classmethod
     def as_run(cls, service: HostService) -> RepmgrNode:
-        """Return the node as a lab runs it, which may use an adapted copy of another node's file."""
+        """Return the node with the settings that the lab runs.
+
+        The lab's file may be an adapted copy of another node's file.
+        """
         host = service.host
         return cls(settings_from(service.settings(), "repmgr", host.origin_of(service.config), host.name))
 
@@ -100,14 +103,17 @@ class RepmgrNode:
 
     @property
     def is_before_4(self) -> bool:
-        """Whether the node's repmgr is older than release 4, which dropped ``cluster`` and renamed ``node``."""
+        """Whether the node's repmgr predates release 4, which dropped the setting ``cluster`` and renamed ``node``."""
         if self.version:
             return is_older(self.version, "4")
         return bool(self["node"] or self["cluster"]) and not self["node_id"]
 
     @property
     def is_since_5(self) -> bool:
-        """Whether the node's repmgr is known to be release 5 or later, which PostgreSQL 12 needs."""
+        """Whether the node's repmgr is known to be release 5 or later.
+
+        If the release is not known, PostgreSQL 12 or later implies it, because older releases do not support those.
+        """
         if self.version:
             return not is_older(self.version, "5")
         return (self.postgres_version or 0) >= 12
@@ -137,7 +143,10 @@ class RepmgrNode:
 
     @property
     def is_witness(self) -> bool:
-        """Whether the name of the node, its host or its file contains "witness". No setting marks a witness."""
+        """Whether the node seems to be a repmgr witness server.
+
+        No setting marks a witness, so this looks for "witness" in the names of the node, its host and its file.
+        """
         names = (self["node_name"].text, self.settings.host, PurePosixPath(self.settings.root.file).name)
         return any("witness" in name.lower() for name in names)
 
@@ -160,7 +169,7 @@ class RepmgrNode:
         return 1
 
     def delays(self) -> Iterator[tuple[str, float]]:
-        """Yield the waits before repmgrd starts a failover, each with its seconds."""
+        """Yield (description, seconds) for each delay before repmgrd starts a failover."""
         connect_s = self.connect_timeout_s or _CONNECT_TIMEOUT_S
         yield "repmgrd's check", self.number("monitor_interval_secs") + 2 * connect_s
         yield (

@@ -19,7 +19,10 @@ _APT_FILE: Final = re.compile(r"/etc/apt/apt\.conf\.d/([\w-]+|[\w.-]+\.conf)")
 _NEEDRESTART_FILE: Final = re.compile(r"/etc/needrestart/(needrestart|conf\.d/[^/]+)\.conf")
 _RELEASE_FILE: Final = re.compile("/etc/os-release")
 _PATTERN: Final = re.compile(r"\bqr(?:\(((?:[^()]|\([^()]*\))*)\)|/([^/]*)/|\{([^}]*)\})(?!\}?\s*=>?\s*1)")
-"""Matches a Perl ``qr`` pattern that excludes a service. One with the value 1 means "restart", and is skipped."""
+"""Matches a Perl ``qr`` regex with which needrestart's configuration excludes services from restarts.
+
+A regex that is mapped to the value 1 requests a restart instead, so it is not matched.
+"""
 
 
 @dataclass(frozen=True, slots=True)

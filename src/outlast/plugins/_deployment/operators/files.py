@@ -1,4 +1,4 @@
-"""Opens the files that may be manifests."""
+"""Opens the files that may be Kubernetes manifests."""
 
 from __future__ import annotations
 
@@ -32,12 +32,15 @@ def _may_be_manifest(file: ListedFile) -> bool:
 
 
 def _holds_old_copies(directory: str) -> bool:
-    """Return whether a directory holds old copies. ``backup`` is exempt: it usually holds backup resources."""
+    """Return whether a directory's name suggests that it holds outdated copies of files.
+
+    ``backup`` and ``backups`` do not count, because they usually hold the manifests that configure backups.
+    """
     return directory.lower() not in ("backup", "backups") and is_spare_directory(directory, ())
 
 
 def read_manifest(path: str) -> Source | None:
-    """Return a file's text, or None if it is not a readable regular file within the limit."""
+    """Return a file's text, or None if it is unreadable, not a regular file, or larger than ``MANIFEST_BYTES_MAX``."""
     if not os.path.isfile(path):  # noqa: PTH113 - unlike pathlib, this never raises for an invalid name
         return None
     try:

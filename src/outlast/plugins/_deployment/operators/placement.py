@@ -1,4 +1,7 @@
-"""Reads the rules by which Kubernetes keeps pods apart. Their label selectors are taken to match."""
+"""Reads the anti-affinity rules and spread constraints by which Kubernetes keeps a cluster's pods apart.
+
+Their label selectors are not evaluated: each is assumed to match the cluster's pods.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ class PodSpread:
 
     Attributes:
         at: The most relevant setting, at which a finding is reported.
-        pinned_by: The setting that allows only one node, if any.
+        pinned_by: The setting that confines all pods to one Kubernetes node, if any.
     """
 
     at: FileSetting

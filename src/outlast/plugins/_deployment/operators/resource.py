@@ -36,7 +36,10 @@ FRAGMENT: Final = UnknownCause("this is only a part of a resource, such as a pat
 
 @dataclass(frozen=True, slots=True)
 class ResourceChange:
-    """A path at or below which an overlay may set values. The empty path stands for the whole resource."""
+    """A part of a resource that an overlay, such as a Kustomize patch, may change.
+
+    The change may affect the value at ``path`` or any value below it. The empty path stands for the whole resource.
+    """
 
     path: tuple[str, ...]
     cause: UnknownCause
@@ -50,7 +53,7 @@ class ResourceChange:
 
 
 class UnknownValueError(Exception):
-    """A rule needs a value that the files do not settle. The rule then reports nothing."""
+    """Raised when a review rule reads a value that the files do not determine. The rule then reports nothing."""
 
     def __init__(self, at: FileSetting, cause: UnknownCause) -> None:
         super().__init__(at.key)
@@ -59,7 +62,7 @@ class UnknownValueError(Exception):
 
 
 class WrongTypeError(Exception):
-    """A value does not have the type that the resource's definition demands."""
+    """Raised when a value does not have the type that the resource's definition requires."""
 
     def __init__(self, at: FileSetting, expected: str) -> None:
         super().__init__(at.key)
@@ -71,8 +74,9 @@ class WrongTypeError(Exception):
 class ResourceValues:
     """A Kubernetes resource, with the changes that overlays may make before it is applied.
 
-    ``at`` and the typed accessors raise UnknownValueError if the final value is not known, so that a rule
-    cannot rely on a placeholder by mistake. ``place`` returns a value as written.
+    The method ``at``, and methods such as ``integer`` and ``switch``, raise UnknownValueError if the final value is
+    not known, so that a rule cannot rely on a placeholder by mistake. The method ``place`` returns a value as it is
+    written, without that check.
 
     Attributes:
         overlays: The Kustomize and Flux files that deploy the resource.
@@ -125,7 +129,7 @@ class ResourceValues:
                 continue
 
     def unknown_below(self, *path: str | int) -> Iterator[UnknownValueError]:
-        """Yield the settings of a section that are not known, including those that only a patch adds."""
+        """Yield an error for each setting of a section whose final value is unknown, even if only a patch adds it."""
         section = self.resource.get(*path)
         patched = [change.path for change in self.changes if change.path[: len(path)] == path]
         keys = [

@@ -1,4 +1,4 @@
-"""Reads the comments with which a file turns rules off.
+"""Reads the comments with which a user's configuration file turns review rules off.
 
 ``# outlast: ignore RULE`` applies to its own line or, if it stands alone, to the next line that is not a comment.
 ``# outlast: ignore-file RULE`` applies to the whole file. Both take several rules, separated by commas.
@@ -34,7 +34,7 @@ class IgnoreComment:
 
 
 def ignore_comments(source: Source) -> Iterator[IgnoreComment]:
-    """Yield each rule that a file's comments name. A comment that names none has the rule ""."""
+    """Yield an entry for each rule named in a file's ignore comments. A comment without a name yields the rule ""."""
     lines = source.text.split("\n") if "outlast:" in source.text else []
     for index, line in enumerate(lines):
         if comment := _COMMENT.search(line):

@@ -1,4 +1,4 @@
-"""Collects one host: its services, their configuration files, and the files that those refer to."""
+"""Copies from one of the user's hosts its systemd units, their configuration files, and the files those refer to."""
 
 from __future__ import annotations
 
@@ -62,7 +62,8 @@ class CollectedHost:
     Attributes:
         files: The text of each copied file, by path.
         notes: Warnings about things that the user should check.
-        lacking: Descriptions of what could not be copied. No drill on an incomplete copy should pass.
+        lacking: Descriptions of what could not be copied. They are kept so that a drill on the incomplete copy does
+            not count as a pass.
     """
 
     live: LiveHost
@@ -94,7 +95,8 @@ class CollectedHost:
         await self._copy([*self._configurations(survey["path"]), *logins], optional=logins)
         await self._follow_all()
         await self._read_services(startup, survey["path"])
-        # Copy the automatic-upgrade settings last, so that the unrelated files that they refer to are not copied.
+        # Copy the settings of automatic package upgrades last, after all references have been followed. The files
+        # that these settings refer to are unrelated to the cluster, and must not be copied.
         await self._copy(survey["upgrades"])
         watchdog = self.live.facts.watchdog
         if (watchdog.is_armed or not watchdog.problem) if watchdog else "watchdog" in self.facts:
@@ -115,9 +117,8 @@ class CollectedHost:
             f"{top}/{stem}.service" for top in (*UNIT_DIRECTORIES, "/lib/systemd/system") for stem in stems
         ]
         observed = self.live.facts.units
-        paths += [
-            f"{UNIT_DIRECTORIES[0]}/{unit.name}.service" for unit in observed
-        ]  # include disabled units, because a script may start them
+        # Include disabled units, because a script may start them.
+        paths += [f"{UNIT_DIRECTORIES[0]}/{unit.name}.service" for unit in observed]
         paths += [path for path in survey["drop-in"] if path.rpartition(".d/")[0] in paths]
         return paths + [path for unit in observed if unit.name in units for path in unit.files]
 
@@ -129,7 +130,7 @@ class CollectedHost:
         return host
 
     def _configurations(self, listed: Collection[str]) -> set[str]:
-        """Return the paths of the configuration files that the running processes use, and of the services' defaults."""
+        """Return the configuration files that the running processes use, and the services' default ones."""
         paths = {path for process in self.live.facts.processes for path in process.files}
         existing = (path for path in (*listed, *paths) if not _NEVER.fullmatch(path))
         services = services_of(self._stack_host(existing))

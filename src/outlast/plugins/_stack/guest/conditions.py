@@ -1,4 +1,4 @@
-"""Tests the conditions and assertions of a unit. Source: systemd.unit(5)."""
+"""Tests the conditions and assertions of a systemd unit. Source: systemd.unit(5)."""
 
 from __future__ import annotations
 

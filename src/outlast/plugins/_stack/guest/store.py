@@ -26,7 +26,10 @@ _QUESTIONS: Final = {
 
 
 def ports() -> int:
-    """Print the ports on which the DCS member listens. The arguments are the program's name and its PIDs."""
+    """Print the ports on which the DCS member listens.
+
+    The command-line arguments are the name of the DCS program, such as ``etcd``, and then its PIDs.
+    """
     print(*(port for port, _ in _listeners()))
     return 0
 
@@ -53,7 +56,10 @@ def member_id() -> int:
 
 
 def hand_over() -> int:
-    """Ask etcd's leader to transfer its leadership. The arguments are the successor's ID and the leader's PIDs."""
+    """Ask etcd's leader to transfer its leadership.
+
+    The command-line arguments are the successor's member ID, and then the PIDs of the leader's processes.
+    """
     request = _post("/v3/maintenance/transfer-leadership", json.dumps({"targetID": sys.argv[1]}))
     _first_answer(request, r"HTTP/\S+ 200")
     return 0

@@ -1,4 +1,4 @@
-"""Builds a stack from a Compose project that runs Patroni: each container becomes a host that runs its command."""
+"""Builds lab hosts from a Compose project that runs Patroni. Each host runs the command of one container."""
 
 from __future__ import annotations
 
@@ -133,7 +133,10 @@ def _containers(site: LooseSite) -> Iterator[Container]:
 
 
 def _with_build(site: LooseSite, file: LooseFile, service: Tree) -> Tree:
-    """Return the service, set to build the Dockerfile beside the Compose file if its image looks locally built."""
+    """Return the service, with a ``build`` section added if its image seems to be built locally.
+
+    The added section builds the Dockerfile beside the Compose file.
+    """
     built = with_implied_build(file.path, service)
     if built is not service:
         yours, lab = f"no service builds {service['image']}", "the lab takes this as its Dockerfile"
@@ -169,7 +172,10 @@ def _require_inside(site: LooseSite, file: LooseFile, path: Path) -> None:
 
 
 def _subnet(site: LooseSite, node: Container) -> IPv4Network:
-    """Return the project's declared subnet, or else a subnet that Docker could choose, preferably one in pg_hba."""
+    """Return the subnet that the project declares, or else one that Docker could choose.
+
+    Among the latter, a subnet that the user's pg_hba rules admit is preferred.
+    """
     declared = as_mapping(node.project.model.get("networks"))
     networks = [declared.get(name) for name in node.service.get("networks") or ["default"]]
     fixed = [f"{name}/24" for name in sorted(node.hosts) if ADDRESS.fullmatch(name)]
@@ -188,8 +194,8 @@ def _subnet(site: LooseSite, node: Container) -> IPv4Network:
 def _note_left_out(site: LooseSite, member: Classified) -> None:
     """Record a container that the lab does not run.
 
-    The difference is decisive for a server, a proxy or a job that manages either, because these can change a failover.
-    It is not for an application or a dashboard.
+    The omission is marked as able to change a drill's outcome ("decisive") if the container is a database server or
+    a proxy, or runs a command that manages the cluster. An application or a dashboard is not marked.
     """
     container = member.container
     text = " ".join(
@@ -250,7 +256,7 @@ class _ContainerHost:
         }
 
     def note_shared_volumes(self, hosts: Sequence[_ContainerHost]) -> None:
-        """Note the volumes through which containers may exchange files, such as a WAL archive."""
+        """Record each volume that the containers share, such as a WAL archive, because the lab's hosts do not."""
         data = self.container.env.get(_DATA_VARIABLE, "")
         for target, mount in as_mapping(self.container.service.get("volumes")).items():
             source = mount.get("path") or mount.get("volume")
@@ -293,7 +299,8 @@ class _ContainerHost:
             *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in self._versions()[:1]),
             f"exec {join(self._argv(config))}",
         ]
-        # Put the commands on the line number of the Compose service, so that messages point at the service.
+        # Pad the script with blank lines, so that its commands have the same line number as the service in the
+        # Compose file. A message about these commands then points at the service.
         padding = "\n" * max(1, (container.at.line or 1) - 1)
         self.host.files[_START] = HostFile(
             f"#!/bin/sh{padding}{'; '.join(steps)}\n".encode(), container.at.file, is_executable=True
@@ -306,7 +313,8 @@ class _ContainerHost:
             self.host.files.setdefault(
                 path, HostFile(text.encode(), self.container.base_image.at.file, is_executable=True)
             )
-        for name in ("gosu", "su-exec"):  # these can just run the command, because the unit has set the user
+        # The stand-ins for these tools need not switch users, because the systemd unit already sets the user.
+        for name in ("gosu", "su-exec"):
             self.host.supply(f"/usr/local/bin/{name}", '#!/bin/sh\nshift\nexec "$@"\n')
         for name in ("tini", "dumb-init"):
             self.host.supply(f"/usr/bin/{name}", '#!/bin/sh\n[ "$1" = -- ] && shift\nexec "$@"\n')
@@ -328,7 +336,7 @@ class _ContainerHost:
         enable(self.host, self.program)
 
     def _files(self) -> Iterator[tuple[str, LooseFile]]:
-        """Yield (path in the container, file) for each given file that is copied into the image or mounted."""
+        """Yield (path in the container, file) for each of the user's files that is copied into the image or mounted."""
         container = self.container
         copies = container.stage.copies if container.stage else ()
         mounts = [

@@ -1,4 +1,4 @@
-"""Places Patroni's files, and supplies the nodes, passwords and pg_hba rules that they leave out."""
+"""Assigns the user's Patroni files to lab hosts, and supplies any missing nodes, passwords and pg_hba rules."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _OWN_ADDRESS_KEYS: Final = (
 
 
 def place_patroni(site: LooseSite) -> None:
-    """Add the hosts of the Patroni nodes and of their DCS. Raises ConfigError."""
+    """Add a lab host for each Patroni node and DCS member to `site`, the lab layout being built. Raises ConfigError."""
     files = _with_variables(site)
     first = files[0]
     nodes = [(site.add_node(file, _own_names(file), file.patroni.name.text or "db1"), file) for file in files]
@@ -165,7 +165,7 @@ def _with_identity(file: LooseFile, name: str, names: dict[str, str]) -> LooseFi
 
 
 def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str) -> None:
-    """Supply the user names and passwords of Patroni's roles that no node's file sets.
+    """Supply a user name or password for a Patroni login, such as the superuser's, if no node's file sets it.
 
     A password that only some nodes lack is not supplied, because that is a mistake that the lab should reveal.
     """
@@ -194,7 +194,7 @@ def _supply_logins(site: LooseSite, host: StackHost, file: LooseFile, unit: str)
 
 
 def _names_rules(site: LooseSite) -> bool:
-    """Return whether any of Patroni's files has pg_hba rules, even in a place where they have no effect."""
+    """Return whether any of Patroni's files has pg_hba rules, even in a section where they have no effect."""
     files = (
         read_yaml(file.file.as_written, file.kind)
         for file in site.of("patroni", PATRONI_FRAGMENT, "patronictl")

@@ -19,12 +19,15 @@ from outlast.plugins._stack.loose.files import LooseFile, gather
 from outlast.sdk import ConfigError
 
 _PROGRAMS: Final = {"repmgr": "repmgrd", "postgresql": "postgres"}
-"""The program that reads each format, where the names differ."""
+"""The program that reads each file format, for the formats that are not named after their program."""
 _NEEDS_NO_HOST: Final = ("", "unit", "compose", "sysctl", "hosts", "consul")
 
 
 def read_deployment(cluster: UserCluster) -> Deployment:
-    """Return the deployment that a cluster's files describe. Raises ConfigError for an invalid directory of hosts."""
+    """Return the deployment that a cluster's files describe.
+
+    Raises ConfigError if the files are laid out with one directory for each host, and that layout is invalid.
+    """
     if cluster.loose is None:
         return Deployment(_with_units(cluster.read(for_review=True)))
     stack, placement_error = Stack(cluster.origin), None
@@ -35,7 +38,8 @@ def read_deployment(cluster: UserCluster) -> Deployment:
     except ConfigError as error:
         stack, placement_error = Stack(cluster.origin), error
     deployment = _with_loose_files(stack, cluster.loose)
-    if not stack.unreadable:  # otherwise the unreadable files already explain the error
+    # If files were unreadable, they are reported instead, because they explain the error.
+    if not stack.unreadable:
         deployment.placement_error = placement_error
     return deployment
 
@@ -54,14 +58,15 @@ def _with_units(stack: Stack) -> Stack:
 
 
 def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
-    """Return a deployment of the stack that also includes the cluster's files that are not on any host."""
+    """Return a Deployment of the hosts in `stack`, plus the cluster's files that were not assigned to any host."""
     used = {os.path.realpath(source.file) for source in Deployment(stack).sources}
     unplaced: list[HostService] = []
     unused: list[HostFile] = []
     for loose in gather(stack, cluster, for_review=True):
-        # Compose and PgBouncer files are examined even if they are on a host. The host of a container has etcd's
-        # options, but not their line numbers in the Compose file. A script in a container may start PgBouncer, which
-        # then has no service.
+        # Skip the files that are already on a host, except for two kinds. A Compose file is needed for the line
+        # numbers of etcd's options, which the host built from the container does not keep. A PgBouncer file is
+        # needed because a container's script may start PgBouncer, and the host then has no PgBouncer service to
+        # review.
         is_on_host = os.path.realpath(loose.path) in used
         if is_on_host and loose.kind not in ("compose", "pgbouncer"):
             continue

@@ -1,4 +1,4 @@
-"""Generates the steps that apply a fix on the user's real hosts, by comparing the stack before and after the fix."""
+"""Generates the steps that apply a fix on the user's real hosts, by comparing the files before and after it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,11 @@ _INTRODUCTION: Final = (
 
 
 def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> list[str]:
-    """Return all steps of a fix, in order. `diffs` turn `before` into `after`, and are keyed by the copied file."""
+    """Return all steps of a fix, in order.
+
+    `before` and `after` hold the hosts and their files without and with the fix. `diffs` has the diff of each
+    changed file, keyed by the path of the file's copy on this machine.
+    """
     edits = edits_of(before, diffs)
     of_servers = [edit for edit in edits if is_server_file(edit)]
     of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]

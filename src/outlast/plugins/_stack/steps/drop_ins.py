@@ -14,7 +14,10 @@ from outlast.plugins._stack.steps.shell import host_steps
 
 
 def drop_in_steps(after: Stack, diffs: Mapping[str, str]) -> list[str]:
-    """Return the steps that install the drop-ins that `diffs` create. `after` is the stack with the diffs applied."""
+    """Return the steps that install the systemd drop-ins that `diffs` create.
+
+    `after` holds the user's hosts and their files, with the diffs already applied.
+    """
     created = created_files(patched(diffs))
     commands: dict[str, dict[str, list[str]]] = {}
     for host in after.hosts:

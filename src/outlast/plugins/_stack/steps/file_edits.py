@@ -1,6 +1,7 @@
 """Generates commands that apply a fix's edits to the real files, using only sh and awk.
 
-The edits must tolerate lines that differ, because the real files hold other passwords than the tested copies.
+The edits must tolerate lines that differ, because the real files hold the real passwords, which were replaced in
+the copies that Outlast tested.
 """
 
 from __future__ import annotations
@@ -107,7 +108,7 @@ def _real_path(stack: Stack, host: StackHost, path: str) -> str:
     if not observed:
         return path
     unit_files = (file for unit in observed.units for file in unit.files)
-    # Collect stores the files of /lib under /usr/lib.
+    # `outlast collect` stores files from /lib under /usr/lib, so map such a path back to the one on the real host.
     return next((file for file in unit_files if f"/usr{file}" == path), path)
 
 
@@ -156,7 +157,10 @@ def _changes(edit: FileEdit) -> Iterator[str]:
 def _with_context(
     marked: Sequence[str], index: int, old: list[str], new: list[str], *, is_ini: bool
 ) -> range:
-    """Return the range of `marked` around the changed line `index` that identifies its place in the file uniquely."""
+    """Return the range of diff lines around a change that has enough context to match only one place in the file.
+
+    `marked` holds the diff's lines, each starting with a mark such as "+" or "-". `index` is the changed line.
+    """
     is_appended = (
         not is_ini and marked[index][1:2].isalpha() and all(line[0] == "+" for line in marked[index:-1])
     )

@@ -1,4 +1,7 @@
-"""Formats the steps of a fix that have a shell command, as ``TEXT On HOST[, HOST...], run as root: COMMAND``."""
+"""Formats the instructions that tell the user to run a shell command as part of a fix.
+
+Each instruction, or step, has the form ``TEXT On HOST[, HOST...], run as root: COMMAND``.
+"""
 
 from __future__ import annotations
 
@@ -41,5 +44,5 @@ def host_steps(text: str, commands: Mapping[str, Iterable[str]], *, is_tested: b
 
 
 def saved(name: str, script: str) -> list[str]:
-    """Return the lines that save a script in the work directory."""
+    """Return the shell lines that save a script in ``WORK_DIRECTORY`` on the user's host."""
     return [f"install -d -m 700 {WORK_DIRECTORY}", f"cat > {WORK_DIRECTORY}/{name} <<'END'", script, "END"]

@@ -16,13 +16,13 @@ from outlast.plugins._stack.versions.patroni_fetch import patroni_folder
 from outlast.systems.programs import printed_by
 
 INSTALLING: Final = "/run/outlast/installing"
-"""A marker file that exists until the cluster is first up.
+"""A marker file that exists on a lab host until the cluster has started for the first time.
 
 While it exists, the helper process through which Patroni starts PostgreSQL skips unneeded imports. Afterwards the
 helper runs unchanged, because its start-up time is part of the measured downtime.
 """
 RAFT_VOTER: Final = "/run/outlast/raft-voter"
-"""A marker file that keeps a Patroni from bootstrapping the cluster, while it still votes in Raft.
+"""A marker file that stops a node's Patroni from bootstrapping the cluster. The node still votes in Patroni's Raft.
 
 It exists on the future standbys until the first node is the primary.
 """
@@ -100,7 +100,8 @@ class PatroniBuild:
     Attributes:
         directory: The directory that holds the package ``patroni``.
         has_raft: Whether pysyncobj is installed, which the DCS ``raft`` needs.
-        is_fetched: Whether Outlast fetched this build. Its libraries then take precedence over Python's own.
+        is_fetched: Whether Outlast fetched this build. Its directory then comes first in ``sys.path``, so that its
+            libraries take precedence over the installed ones.
         prefixes: The installation prefixes of the build's Python. It is empty if the build uses Outlast's Python.
     """
 
@@ -140,7 +141,7 @@ def installed_patroni(version: str, *, needs_raft: bool) -> PatroniBuild | None:
 
 @cache
 def own_patroni(program: Path) -> PatroniBuild:
-    """Return the build that a ``patroni`` script starts. Raises UnavailableError."""
+    """Return the Patroni build that the user's own ``patroni`` script runs. Raises UnavailableError."""
     with program.open("rb") as script:
         words = script.readline(1000).decode(errors="replace").removeprefix("#!").split()
     # Also try the python3 beside the script, because pip writes a /bin/sh shebang if Python's path is long.

@@ -1,1 +1,1 @@
-"""Assessments whose drills run on an attached lab."""
+"""Assessments whose drills run on an attached cluster."""

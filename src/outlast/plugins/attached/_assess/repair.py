@@ -1,4 +1,4 @@
-"""Tells the user how to repair a cluster that has not recovered. An indented line is a command."""
+"""Tells the user how to repair a cluster that has not recovered. Commands and paths are indented."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from outlast.systems.base import ClusterView, NodeView, Role
 
 
 def repmgr_services(spec: ClusterSpec, names: Mapping[str, str]) -> dict[str, HostService]:
-    """Return each repmgrd of a deployment, by the attached name of its host."""
+    """Return each repmgrd service in the user's files, keyed by its host's name in the attached cluster.
+
+    ``names`` maps a host's name in the files to its name in the attached cluster.
+    """
     services = running(stack_of(spec), "repmgrd") if spec.system == SYSTEM else []
     return {names.get(service.host.name, service.host.name): service for service in services}
 
@@ -46,13 +49,19 @@ def repair_steps(
         handled = [node.name for node in view.nodes if node.state == "unreachable"]
         yield from _start_primary(attached, view, handled)
     for host, units in stopped_units.items():
-        if host not in handled or attached.manager_program:  # the manager decides the role of its server
+        # With a cluster manager, a restart is safe even on an unhealthy node, because the manager decides whether
+        # the server starts as a primary or a standby.
+        if host not in handled or attached.manager_program:
             yield f"On {host}, start what has stopped, as root. If that fails, the log shows why."
             yield from (f"  systemctl restart {unit} || journalctl -n 20 -u {unit}" for unit in units)
 
 
 def _start_primary(attached: AttachedSpec, view: ClusterView, silent: Sequence[str]) -> list[str]:
-    """Return the steps that restart the primary, or none unless every other node has responded as a standby."""
+    """Return the steps that restart a primary that is down and was not replaced.
+
+    ``silent`` lists the unreachable nodes. Steps are given only if exactly one node is unreachable, because that
+    node must then be the old primary. No steps are given if a cluster manager starts the servers.
+    """
     if attached.manager_program or view.primaries or len(silent) != 1:
         return []
     units = attached.host(silent[0]).units

@@ -1,4 +1,7 @@
-"""Controls the containers of a scratch project as a cluster's machines, using the record stored in its lab."""
+"""Controls the containers of a temporary copy of a Compose project, treating each as a machine of the cluster.
+
+The containers are listed in a JSON file, ``RECORD``, in the lab's directory.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,8 @@ class ContainerMachines:
     """Controls the containers that are recorded in a lab, each addressed by its host name.
 
     Attributes:
-        facts: The rest of the record: ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``failback_s`` and ``settings``.
+        facts: The content of the lab's ``RECORD`` file. Besides the containers, it describes the cluster under the
+            keys ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``failback_s`` and ``settings``.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -55,7 +59,7 @@ class ContainerMachines:
         }
         self.control = ProjectControl(self.facts["project"], Path(self.facts["agent"]))
         self.killers: dict[str, asyncio.Task[None]] = {}
-        """The task of each active crash loop, by host."""
+        """For each host in a crash-loop fault, the task that keeps killing the program."""
         self.killed: set[str] = set()
         """The hosts on which this process has killed a program."""
 
@@ -69,7 +73,7 @@ class ContainerMachines:
         return [process for process in running if program_of(process) == program]
 
     async def call(self, host: str, function: str, **arguments: object) -> list[object]:
-        """Call a function of the agent for a host."""
+        """Call a function for a host's container in the agent, a helper that runs outside the cluster's containers."""
         return await self.control.call(self.containers[host].name, function, **arguments) or []
 
     async def signal(self, host: str, program: str, number: int) -> None:
@@ -90,7 +94,10 @@ class ContainerMachines:
         return not await self.awaits_operator(host, cluster)
 
     async def awaits_operator(self, node: str, cluster: Cluster) -> bool:
-        """Return whether a killed server must stay down after a failover, as starting it could create two primaries."""
+        """Return whether a killed PostgreSQL must stay down, because starting it could create a second primary.
+
+        This is so if the node has no Patroni, its server is still down, and another node is the primary.
+        """
         if "patroni" in self.containers[node].programs or node not in self.killed:
             return False
         return not await self.processes(node, "postgres") and (await cluster.view()).primary is not None

@@ -12,7 +12,11 @@ PROGRAMS: Final = (
     *("patroni", "repmgrd", "pg_autoctl", "pgpool", "etcd", "consul", "zookeeper"),
     *("haproxy", "pgbouncer", "keepalived", "vip-manager", "postgres"),
 )
-"""The programs to recognise. Managers precede PostgreSQL, because a container's log is named after the first match."""
+"""The programs to recognise.
+
+Cluster managers precede PostgreSQL, because a container's log is named after the first of these programs that the
+container runs.
+"""
 
 
 def program_of(process: ContainerProcess) -> str:

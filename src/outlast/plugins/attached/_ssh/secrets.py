@@ -1,4 +1,4 @@
-"""Reads Patroni's logins and certificates on the nodes' hosts when they are needed. They stay in memory."""
+"""Reads Patroni's logins and certificates on the nodes' hosts when they are needed. They are never saved."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class _NodeSecrets:
 
 
 class HostSecrets:
-    """Provides the ``ApiSecrets`` and the superuser's password of a cluster on SSH hosts.
+    """Reads the credentials of Patroni's REST API and the superuser's password from the nodes' hosts over SSH.
 
     Args:
         nodes: For each node, the SSH access to its host and the name of its Patroni unit.
@@ -104,7 +104,7 @@ class HostSecrets:
         return descriptor
 
     async def _read(self, *, ask_again: bool = False) -> list[_NodeSecrets]:
-        """Return the secrets of at least one node. They are cached.
+        """Return the secrets of the nodes that have answered, which are cached. Raises UnavailableError if none has.
 
         Args:
             ask_again: Whether to also retry the nodes that have not answered yet.

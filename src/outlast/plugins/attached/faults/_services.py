@@ -25,7 +25,7 @@ class UnitStop(SteppedFault):
     """
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why the fault is unavailable if the machines have no working agents, otherwise None."""
+        """Return why Outlast's helper process cannot run on the nodes' machines, or None if it can."""
         return self.machines.lacks(filters=False)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -50,7 +50,8 @@ class UnitStop(SteppedFault):
         action = MachineAction(target, self.units.steps("stop", [unit]), self.units.steps("start", [unit]))
         action.before["unit"] = unit
         action.afterwards = self.units.steps("start", stopped[1:])
-        if program in _POOLERS:  # a pooler would wait forever for the workload's clients to disconnect
+        # Kill a pooler after DRAIN_S, because it would wait forever for the workload's clients to disconnect.
+        if program in _POOLERS:
             selector = self.units.selector(target, program)
             action.steps.append({"signal": "SIGKILL", "to": selector, "after_s": DRAIN_S})
         return action
@@ -89,7 +90,11 @@ class CleanReboot(SteppedFault):
     """Runs ``systemctl reboot``. The fault lasts as long as the reboot, so healing only waits for the machine."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why the fault is unavailable, or None. It needs agents on machines other than Outlast's own."""
+        """Return why the fault is unavailable, or None.
+
+        The requirements are those of a fault that drops packets: Outlast's helper process needs CAP_NET_ADMIN on
+        each node's machine, and that machine must not be shared with Outlast or another node.
+        """
         return self.machines.lacks(filters=True)
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
@@ -103,7 +108,7 @@ class CleanReboot(SteppedFault):
         return action
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Ask for the reboot. The shutdown may end the agent before it has replied."""
+        """Request the reboot. The shutdown may kill Outlast's helper process on the machine before it has replied."""
         for action in actions_of(injection):
             agent = await self.machines.agent(action.machine)
             try:

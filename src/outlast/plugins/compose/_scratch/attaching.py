@@ -1,4 +1,4 @@
-"""Describes the cluster in a temporary copy of a Compose project, and registers it as an attached lab."""
+"""Describes the cluster in a temporary copy of a Compose project, and registers it as an attached cluster."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def deployed_spec(
 ) -> ClusterSpec:
     """Return the spec of the cluster whose files are below `top`. Raises ConfigError.
 
-    `entry` is the entry point that the user chose, or "" to detect it.
+    `entry` is the connection string that the user chose for the clients, or "" to detect it.
     """
     document = describe([str(top)])
     document |= {"name": as_name(project.files[0].parent.name), "differences": []}
@@ -66,7 +66,7 @@ def deployed_spec(
 
 
 def _left_out(found: JoinedCluster, model: ComposeModel, file: Path) -> Iterator[LabDifference]:
-    """Yield a decisive difference for each container that looks like a node or a proxy but has not joined.
+    """Yield a ``LabDifference`` for each container that looks like a node or a proxy but is left out of the test.
 
     Otherwise a test of only part of the cluster could pass as a test of all of it.
     """
@@ -98,8 +98,9 @@ def _may_be_proxy(container: SurveyedContainer, model: ComposeModel) -> bool:
 def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeModel) -> str:
     """Return the connection string of the proxy that the application most likely uses.
 
-    The proxy that other containers' variables name is preferred, and then a proxy with a published port. If that does
-    not identify exactly one, the fallback is the stack's usual entry point.
+    The first choice is a proxy whose host and port appear in another container's environment variables. The second
+    is a proxy with a published port. If that does not identify exactly one proxy, the result is the connection
+    string that was already derived from the cluster's configuration files.
     """
     facts, usual = facts_of(spec), entry_addresses(spec)
     proxies = {(listener.service.host.name, listener.port) for listener in listeners_of(stack_of(spec))}
@@ -120,13 +121,17 @@ def _application_entry(spec: ClusterSpec, found: JoinedCluster, model: ComposeMo
 
 
 async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: ClusterSpec) -> None:
-    """Register a project as an attached lab. Raises NotJoinedError if no login works at its entry point.
+    """Register the running copy of a Compose project as an attached cluster.
+
+    Raises NotJoinedError if no login works at the address to which clients connect.
 
     Args:
         name: The name of the project, which is also the lab's name.
-        agent: The directory of the ``ProjectControl`` agent.
+        agent: The directory for the socket of the helper process through which ``ProjectControl`` acts on the
+            containers.
         found: The cluster's containers.
-        spec: The deployment, as it was read from this copy or from an earlier one.
+        spec: The cluster as its configuration files describe it. They were read from this copy of the project or
+            from an earlier copy.
     """
     folder, facts, superuser = lab_folder(name), facts_of(spec), found.logins[0]
     clients, (user, password), database = await _client_login(found, spec)
@@ -176,7 +181,7 @@ def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec
 
 
 async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, Login, str]:
-    """Return the connection string of this copy's entry point, a login that works there, and the actual database."""
+    """Return the clients' connection string for this copy, a login that works with it, and the database reached."""
     stack, entry = stack_of(spec), conninfo_to_dict(facts_of(spec)["entry"])
     members = {member.host: member for member in found.members}
     owners = {str(own.ip): members[host.name] for host in stack.hosts for own in host.addresses}

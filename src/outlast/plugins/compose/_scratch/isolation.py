@@ -29,7 +29,8 @@ class IsolatedModel:
     Attributes:
         model: The copy's configuration. It must not be started if there are refusals.
         refusals: "KEY: REASON" for everything that cannot be isolated.
-        changes: The names of the affected services, networks or volumes, by (changed key, what the copy does instead).
+        changes: What was changed to isolate the copy. Each key is a pair: the Compose key, and what the copy does
+            instead. Its value lists the affected services, networks or volumes.
     """
 
     def __init__(
@@ -71,7 +72,7 @@ class IsolatedModel:
             names.append(name)
 
     def _built_images(self) -> Iterator[tuple[str, str]]:
-        """Yield each tag that the user's project builds, with the copy's tag for it."""
+        """Yield each image tag that the user's project builds, paired with the tag that the copy uses instead."""
         for key, service in self._resolved["services"].items():
             if build := service.get("build"):
                 for tag in (service.get("image", f"{self._resolved['name']}-{key}"), *build.get("tags", ())):
@@ -97,7 +98,7 @@ class IsolatedModel:
             self._note("image", "builds it under a tag of its own", key)
 
     def _isolate_names(self, key: str, service: ComposeModel) -> None:
-        """Replace a container's fixed name with a network alias, because the configuration may connect to that name."""
+        """Drop a container's fixed name, but keep it as a network alias, because other containers may connect to it."""
         service.pop("profiles", None)  # Compose has already left out the inactive services
         if service.get("scale", service.get("deploy", {}).get("replicas", 1)) > 1:
             self._note("replicas", "resolves the service's name, but not those of your containers", key)
@@ -119,7 +120,8 @@ class IsolatedModel:
                 self._note(option, "leaves them out, so that your proxies and agents ignore the copy", key)
         if service.get("logging", {}).get("driver", "json-file") != "json-file":
             self._note("logging", "keeps the logs on this machine", key)
-        # The daemon's default driver may also send logs elsewhere.
+        # Set the driver even if the service names none, because the Docker daemon's default driver may send logs to
+        # another machine.
         service["logging"] = {"driver": "json-file"}
         service.pop("develop", None)
 
@@ -191,8 +193,8 @@ def _refuse_unknown_names(service: ComposeModel) -> None:
 def name_gateways(model: ComposeModel, gateways: Mapping[str, str]) -> None:
     """Add the gateway addresses, given by network, to the containers' ``/etc/hosts``.
 
-    Outlast's clients connect from these addresses. A server's reverse lookup of a client would otherwise wait for the
-    resolver.
+    Outlast's clients connect from these addresses. Without the entries, a server's reverse DNS lookup of a client
+    would wait for the resolver to time out.
     """
     for service in model["services"].values():
         own = [gateways[network] for network in service.get("networks", ()) if network in gateways]

@@ -1,4 +1,6 @@
-"""Finds the keys of a resolved Compose configuration that a temporary copy cannot isolate, including unknown keys.
+"""Finds the Compose keys that prevent a temporary copy of a project from being isolated from the original.
+
+A key that Outlast does not know counts as such a key.
 
 Source: the Compose Specification's schema, and the output of ``docker compose config``.
 """

@@ -1,4 +1,7 @@
-"""Copies the user's files for a scratch project. Nothing here writes outside the directory that it is given."""
+"""Copies the user's files for a temporary copy of a Compose project.
+
+Nothing here writes outside the directory that the caller passes as ``root``.
+"""
 
 from __future__ import annotations
 
@@ -42,9 +45,10 @@ def uncopyable_reason(path: Path) -> str:
 
 
 class CopiedPaths:
-    """Copies files and directories to their absolute paths below ``root``, so that nested mounts stay nested.
+    """Copies files and directories into ``root``: ``/a/b`` becomes ``root/a/b``, so that nested mounts stay nested.
 
-    A cluster's data is left out: a copy of a running server's files is torn, and would not match the empty volumes.
+    Data directories and archived WAL are left out. A copy of a running server's files would be inconsistent. It
+    would also not match the other data, because the copied project starts with empty volumes.
 
     Attributes:
         emptied: The directories whose contents the last ``scan`` left out.
@@ -82,7 +86,7 @@ class CopiedPaths:
         return found
 
     def write(self, edits: Mapping[Path, bytes]) -> dict[Path, tuple[int, int]]:
-        """Copy the files, with `edits` replacing their content.
+        """Copy the files. A file whose path is in `edits` gets the content from `edits` instead of its own.
 
         Return the owner and group that each copy should have.
         """
@@ -139,9 +143,10 @@ def small_texts(tops: Iterable[Path], skipped: Collection[Path]) -> Iterator[tup
 
 
 def write_overlay(root: Path, files: Iterable[Path], edits: Mapping[Path, bytes]) -> None:
-    """Build a tree of symlinks at `root` that mirrors this machine's files, except that `edits` replace some.
+    """Mirror this machine's file system at `root` with symlinks, but write the files in `edits` with new content.
 
-    Compose can then resolve ``files`` there, whichever other files they include.
+    `files` are the Compose files. When Compose reads them from the mirror, it sees the edits and still finds any
+    other file that they include.
     """
     directories = {parent for path in (*files, *edits) for parent in path.parents}
     for directory in sorted(directories):
@@ -160,4 +165,4 @@ def below(root: Path, path: Path) -> Path:
 
 
 def _real(path: Path) -> Path:
-    return Path(os.path.realpath(path))  # Path.resolve raises for a loop of links
+    return Path(os.path.realpath(path))  # unlike Path.resolve, this does not raise for a symlink loop

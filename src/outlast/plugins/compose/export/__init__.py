@@ -1,1 +1,1 @@
-"""Exports a cluster as a Compose project that runs without Outlast. ``project`` is the entry point."""
+"""Exports a cluster as a Compose project that runs without Outlast. Start at the module ``project``."""

@@ -62,7 +62,7 @@ class ComposeFile:
                     yield file
 
     def env_files(self, service: Mapping[str, JsonValue]) -> Iterator[tuple[At, str]]:
-        """Yield each variable of a service's ``env_file``, as the place that sets it and its value."""
+        """Yield a pair for each variable in a service's ``env_file``: its file, line and name, and then its value."""
         entries = service.get("env_file")
         for entry in entries if isinstance(entries, list) else [entries]:
             path = entry.get("path") if isinstance(entry, dict) else entry
@@ -84,7 +84,7 @@ class ComposeFile:
 
 
 def read_files(source: Source) -> Iterator[tuple[Source, ComposeFile]]:
-    """Yield a compose file and all that it includes, each once. Raises ConfigError naming the file."""
+    """Yield a Compose file and the files that it includes, each once. Raises ConfigError for an invalid file."""
     waiting, seen = [source], {Path(source.file).resolve()}
     while waiting:
         here = waiting.pop(0)
@@ -112,7 +112,7 @@ def read_variables(file: Path) -> dict[str, tuple[str, int]]:
 def take_node_variable(
     draft: Draft, node: DraftNode, hosts: set[str], at: At, assignment: tuple[str, str]
 ) -> bool:
-    """Import a variable of a node's container, and return whether it is one that a known image uses as a setting.
+    """Import an environment variable of a node's container. Return whether a known image reads it as a setting.
 
     Args:
         hosts: The container's host names.

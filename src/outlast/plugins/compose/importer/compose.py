@@ -1,6 +1,8 @@
 """Imports a Compose project as a cluster.
 
-files ─▶ project ─▶ containers ─▶ their purposes ─▶ one cluster ─▶ its manager's ContainerReader ─▶ draft
+The files are merged into a project, and each of its containers is classified by its purpose. One cluster is
+selected from the containers. The ``ContainerReader`` for that cluster's manager then adds its settings to the
+``Draft``, which is the cluster file under construction.
 """
 
 from __future__ import annotations
@@ -261,7 +263,10 @@ def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, 
 
 
 def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], draft: Draft) -> None:
-    """Warn of a server that two files define. They may be the projects of two hosts, which Compose never merges."""
+    """Warn if two files define a server of the same name, because the definitions have been merged into one.
+
+    The files may instead be separate projects for two hosts, which Compose would never merge.
+    """
     servers = {member.container.name for member in members if member.purpose == SERVER}
     for name in project.redefined:
         if name in servers:
@@ -273,7 +278,7 @@ def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], dr
 
 
 def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
-    # PgBouncer comes last, because its target is compared with HAProxy's ports.
+    # Import PgBouncer last, because the port that it connects to is compared with HAProxy's ports.
     for kind, containers in sorted(cluster.others.items(), key=lambda entry: entry[0] == "pgbouncer"):
         if kind == "pgpool" and cluster.nodes and draft.system != "pgpool":
             draft.warn(
@@ -296,7 +301,10 @@ def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
 
 
 def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
-    """Add a note for each container that has none yet, and for the remaining variables and keys of the members."""
+    """Add a note to the import report for each container that has no note yet.
+
+    For the imported servers, etcd members and proxies, also note the variables and Compose keys that were not used.
+    """
     noted = {note.at for note in draft.notes}
     used = {note.at for note in draft.notes if note.action is Action.TAKEN}
     _note_wiring(
@@ -326,7 +334,11 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
 
 
 def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
-    """Record the members that share no network with a server, and the shared, temporary or read-only data volumes."""
+    """Record the network and volume settings that the lab does not reproduce.
+
+    These are a container that shares no network with a database server, and a data volume that is shared, temporary
+    or read-only.
+    """
     for server, other in product(
         (member.container for member in members if member.purpose == SERVER), members
     ):

@@ -35,7 +35,8 @@ class ContainerFile:
 
     Attributes:
         target: The path in the container.
-        origin: The path in the project or the inline content, with the location that refers to it.
+        origin: The file's path in the project, or its inline content. ``origin.at`` is the line of the Compose file
+            or Dockerfile that refers to the file.
         is_inline: Whether ``origin`` is the content rather than a path.
     """
 
@@ -58,7 +59,7 @@ class ContainerFile:
 
 
 def copied_files(origin: Text, target: str) -> list[ContainerFile]:
-    """Return the files of one ``COPY``, whose origin may hold wildcards."""
+    """Return the configuration files that a Dockerfile's ``COPY origin target`` adds. ``origin`` may have wildcards."""
     found = []
     for path in sorted(islice(glob.iglob(origin), _FOLDER_FILES_MAX)) or [str(origin)]:
         into_folder = not os.path.isdir(path) and (IMAGE_DIRECTORY.search(target) or path != origin)

@@ -35,7 +35,11 @@ def is_version_1(tree: Mapping[Any, Any]) -> bool:
 
 
 def is_project(tree: Mapping[Any, Any]) -> bool:
-    """Return whether a file is of format 1, and not Helm values that happen to name an image in each section."""
+    """Return whether a file is a Compose project in file format 1.
+
+    This is stricter than ``is_version_1``, to rule out Helm values files that happen to name an image in each
+    section.
+    """
     keys = {key for service in tree.values() for key in as_mapping(service)}
     return is_version_1(tree) and bool(keys & _OVERRIDDEN) and not any(map(str.isupper, "".join(keys)))
 

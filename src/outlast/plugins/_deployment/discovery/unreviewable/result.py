@@ -1,4 +1,4 @@
-"""Something that cannot be reviewed, and what to run instead."""
+"""Describes input that the review cannot read, such as a Helm chart, and the command to suggest to the user instead."""
 
 from __future__ import annotations
 
@@ -42,5 +42,8 @@ class Unreviewable:
 
     @property
     def is_deployment(self) -> bool:
-        """Whether this result deploys a cluster, rather than being a fallback description of other files."""
+        """Whether the files deploy a cluster.
+
+        This is false if they configure no cluster manager, only mention one, or are unrelated to a cluster.
+        """
         return self.kind not in ("no-manager", "mention", "nothing")

@@ -28,7 +28,7 @@ _TCP_PREFIX: Final = re.compile(r"^(?:(?:stream\+)?(?:ip|ipv4|ipv6)|(?:mp)?tcp[4
 
 
 class UnclosedQuoteError(Exception):
-    """A line has a quote without an end."""
+    """Raised for a line with an unclosed quote."""
 
 
 def written_words(line: str) -> list[re.Match[str]]:
@@ -71,7 +71,7 @@ def _unquoted(piece: str, lookup: Lookup) -> str:
 
 
 def seconds_of(time: str) -> float | None:
-    """Return a time in seconds, or None if it is not one. Without a unit, it is in milliseconds."""
+    """Convert an HAProxy time value to seconds, or return None if it is invalid. The default unit is milliseconds."""
     found = _TIME.fullmatch(time)
     return round(int(found[1]) * _UNIT_S[found[2] or "ms"], 6) if found else None
 

@@ -43,7 +43,7 @@ def is_placeholder(value: str) -> bool:
 
 
 def is_ordinary(value: str) -> bool:
-    """Return whether a value is a keyword or a path, which is not a secret under any name."""
+    """Return whether a value is a keyword or a path, and so not a secret, whichever setting holds it."""
     return bool(_KEYWORD.fullmatch(value)) or is_path(value)
 
 
