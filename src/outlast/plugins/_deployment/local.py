@@ -20,7 +20,7 @@ OUTPUT_BYTES_MAX: Final = 64 << 20
 async def output_of(
     argv: Sequence[str], timeout_s: float, *, stdin: bytes = b"", cwd: Path | None = None
 ) -> bytes:
-    """Return what a command prints. Raises UnavailableError with the end of its error output."""
+    """Return a command's standard output. If it fails, raise UnavailableError with the end of its error output."""
     with tempfile.TemporaryFile() as given:
         given.write(stdin)
         given.seek(0)

@@ -14,7 +14,7 @@ DESCRIPTION: Final = "The lab's stand-in for /etc/init.d/repmgrd"
 
 
 def variables_in(text: str) -> dict[str, str]:
-    """Return the script's variables in a file, without their prefix ``REPMGRD_``."""
+    """Return the variables that the text of /etc/default/repmgrd sets, without their prefix ``REPMGRD_``."""
     lines = re.findall(r"(?m)^\s*(?:export\s+)?REPMGRD_(\w+)=(.*)", text)
     return {name: " ".join(split(re.sub(r"\s#.*", "", value))) for name, value in lines}
 
@@ -25,7 +25,7 @@ def is_enabled(variables: Mapping[str, str]) -> bool:
 
 
 def skip_reason(host: StackHost) -> str:
-    """Return why the script exits without starting repmgrd, or ""."""
+    """Return why Debian's init script would exit without starting repmgrd on a host, or ""."""
     variables = variables_in(host.text(DEFAULTS))
     if not is_enabled(variables):
         return f"REPMGRD_ENABLED is not yes in {DEFAULTS}"
@@ -33,9 +33,9 @@ def skip_reason(host: StackHost) -> str:
 
 
 def directives(host: StackHost, usual_config: str) -> list[str]:
-    """Return the lines of the unit.
+    """Return the directives of a systemd unit that stands in for Debian's init script.
 
-    If the script would not start repmgrd, they include a condition that always fails.
+    If the script would not start repmgrd, the directives include a start condition, so that systemd skips the unit.
     """
     variables = variables_in(host.text(DEFAULTS))
     program, config = variables.get("BIN", "/usr/bin/repmgrd"), variables.get("CONF") or usual_config

@@ -22,7 +22,7 @@ def require_auth_function(stack: Stack) -> None:
     """Raise ConfigError if the workload needs an ``auth_query`` function that the lab cannot create.
 
     The lab can create the function if ``outlast collect`` copied it, or if one of the user's scripts defines it. The
-    workload does not need the function if its user is in a pooler's password file.
+    workload does not need the function if its database role is in a pooler's password file.
     """
     if _is_observed(stack):
         return
@@ -57,7 +57,7 @@ def auth_users(stack: Stack, database: str) -> dict[str, str]:
 
 
 def files_lacking_workload(spec: ClusterSpec, stack: Stack) -> Iterator[tuple[HostService, str]]:
-    """Yield each pooler and its password file, if the workload's user must be added to that file to log in."""
+    """Yield each pooler whose password file needs an entry for the workload's role, with the path of that file."""
     if spec.user in pooler_passwords(stack):
         return
     users = auth_users(stack, spec.database)
@@ -69,8 +69,9 @@ def files_lacking_workload(spec: ClusterSpec, stack: Stack) -> Iterator[tuple[Ho
 def _relies_on(pooler: PgbouncerConfig, lookup_users: Collection[str], user: str) -> bool:
     """Return whether a user's login through this pooler depends on ``auth_query``.
 
-    This can be true even if the query works only on other hosts. Adding the user to this pooler's password file would
-    hide that mistake.
+    `lookup_users` are the roles with which the poolers can run ``auth_query``. The result can be True for a pooler
+    that lacks an ``auth_user``, if other poolers have one. The caller then does not add `user` to this pooler's
+    password file, because that would hide the mistake.
     """
     if not lookup_users or pooler.auth_file is None or user in pooler.listed_users:
         return False
@@ -97,7 +98,8 @@ def _auth_user(pooler: PgbouncerConfig, database: str) -> str:
 
 def _can_query(stack: Stack, pooler: PgbouncerConfig, database: str) -> bool:
     if pooler.value("auth_type") not in ("", "md5", "scram-sha-256", "hba"):
-        # PgBouncer can use a looked-up SCRAM secret only after the client itself has logged in with SCRAM.
+        # With this auth_type, the client does not log in with SCRAM. PgBouncer then cannot use the SCRAM secret from
+        # auth_query to log in to the server.
         return False
     places = [line.options.get("auth_dbname", "") for line in pooler.databases.values()]
     if not {pooler.value("auth_dbname"), *places} <= {"", "postgres", database}:

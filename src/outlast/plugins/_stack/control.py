@@ -1,4 +1,4 @@
-"""Finds, stops and starts the programs on a stack's hosts."""
+"""Finds, stops and starts the programs on the hosts of a lab that runs the user's own configuration files."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ _ORDER: Final = (*MANAGERS, "keepalived", "vip-manager", *STORES, "pgbouncer", "
 
 
 class HostControl(ABC):
-    """Gives a cluster the capabilities ``Killable`` and ``HasSealedHosts``."""
+    """A mixin that finds, stops and starts the programs on a cluster's sandboxed lab hosts.
+
+    It implements the protocols ``Killable`` and ``HasSealedHosts``.
+    """
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         self.lab, self.spec, self.facts = lab, spec, facts_of(spec)
@@ -68,14 +71,17 @@ class HostControl(ABC):
         return HostShares(self.root_of(host), self.lab.hosts[host].folder)
 
     def process_names(self, node: str) -> tuple[str, ...]:
-        """Return a host's programs: the manager first, and PostgreSQL or else the proxy last."""
+        """Return the names of a host's programs.
+
+        The cluster manager comes first. PostgreSQL comes last, or the proxy if the host has no PostgreSQL.
+        """
         names = set(self.services(node))
         if "patroni" in names:
             names.add("postgres")
         return tuple(sorted(names, key=lambda name: _ORDER.index(name) if name in _ORDER else len(MANAGERS)))
 
     async def process_ids(self, node: str, process: str) -> list[int]:
-        """Return the pids of a program, as the host's agent sees them."""
+        """Return the PIDs of a program, as they appear outside the PID namespace of the host's sandbox."""
         try:
             found = await self.lab.hosts[node].processes()
         except HostError:
@@ -85,7 +91,7 @@ class HostControl(ABC):
         ]
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
-        """Translate PostgreSQL's PIDs from the sealed host's PID namespace into the PIDs that the host's agent sees."""
+        """Translate the PIDs of PostgreSQL's processes inside a host's sandbox into their PIDs outside the sandbox."""
         files = [f"/proc/{pid}/status" for pid in await self.process_ids(node, "postgres")]
         program = Program("grep", ["grep", "-hs", "^NSpid:", "/dev/null", *files], "log/fault.log")
         done = await self.lab.hosts[node].run(program, timeout_s=hosts.TIMEOUT_S)
@@ -109,9 +115,9 @@ class HostControl(ABC):
     async def _expect_reset(self, host: str) -> bool:
         """Prepare the worst case for a watchdog reset of `host`. Return False if etcd's leader cannot be moved there.
 
-        The host will stay off until the fault is healed, because a quick reboot could end the outage. If the host runs
-        etcd, its member is made the leader: the election after the reset then renews every lease, which delays the
-        failover.
+        The host will stay off until the fault is healed, because a quick reboot could end the outage. If the host
+        runs an etcd member, that member is made etcd's leader. The reset then forces an etcd election, which renews
+        all etcd leases, so Patroni's leader key expires later and the failover is delayed.
         """
         await self.lab.hosts[host].put(STAY_OFF, b"")
         if self.dcs_program() != "etcd" or "etcd" not in self.services(host):

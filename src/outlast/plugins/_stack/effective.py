@@ -1,6 +1,6 @@
-"""Converts a stack's effective settings into a ClusterSpec of its manager's system, such as Patroni.
+"""Describes the settings in the user's configuration files as a ClusterSpec for their cluster manager, such as Patroni.
 
-The manager's catalogs of failures and remedies take such a spec.
+The code that lists a manager's failures to test, and the fixes to try, needs such a spec as its input.
 """
 
 from __future__ import annotations
@@ -22,14 +22,17 @@ _known: dict[str, list[ClusterSpec]] = {}
 
 
 def manager_system(spec: ClusterSpec) -> PostgresSystem[Cluster]:
-    """Return the system of a stack's manager."""
+    """Return the ``System`` plugin for the cluster manager, such as Patroni, that the user's files configure."""
     manager = system(facts_of(spec)["manager"])
     assert isinstance(manager, PostgresSystem)
     return manager
 
 
 def deployed_cluster(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
-    """Return the manager's description of `stack`, which holds the files of `spec` or an edited copy of them."""
+    """Return an object that converts the settings in the user's files into specs for their cluster manager.
+
+    `stack` holds the hosts' files: either those that `spec` refers to, or an edited copy of them.
+    """
     manager = manager_system(spec)
     return manager._deployed_cluster(manager.name, Deployment(stack), [node.name for node in spec.nodes])
 
@@ -40,7 +43,10 @@ def effective_spec(spec: ClusterSpec) -> ClusterSpec:
 
 
 def remedies_on_any_node(spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-    """Return the remedies for the first primary's settings, and then those that only another node needs."""
+    """Return the setting changes that may cure a symptom, on whichever node they are needed.
+
+    The changes for the first primary's settings come first, and then those that only another node needs.
+    """
     first, *others = _specs_by_node(spec)
     remedies = list(manager_system(spec).remedies(first, symptom))
     for other in (other for index, other in enumerate(others) if other not in (first, *others[:index])):

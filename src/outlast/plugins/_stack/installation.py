@@ -1,4 +1,4 @@
-"""Brings a stack up for the first time, in the order in which an administrator would."""
+"""Starts a lab from the user's configuration files for the first time, in the order that an administrator would use."""
 
 from __future__ import annotations
 
@@ -46,7 +46,10 @@ _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """The programs that start last, so that their first health check finds the servers running."""
 _CLONE_ATTEMPTS: Final = 5
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
-"""An environment variable for first-boot scripts, whose commits must not wait because no standby exists yet."""
+"""An environment variable that keeps the commits of first-boot scripts from waiting for a synchronous standby.
+
+No standby exists yet when those scripts run.
+"""
 _NEEDS_RESTART: Final = """
 SELECT FROM pg_file_settings JOIN pg_settings USING (name)
 WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
@@ -54,7 +57,7 @@ WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
 _CANNOT_START: Final = re.compile(
     r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|pg_hba|library))'
 )
-"""Matches the PostgreSQL start-up errors that abort the installation, because Patroni would retry for ever."""
+"""Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
@@ -64,7 +67,10 @@ _REFUSED: Final = re.compile(
 
 
 class Installation:
-    """The first start of a stack's cluster. If a step fails, its ClusterError quotes the program's output or logs."""
+    """Starts a lab cluster from the user's configuration files for the first time.
+
+    If a step fails, the ClusterError quotes the output or the logs of the program that failed.
+    """
 
     def __init__(
         self, cluster: StackCluster, stack: Stack, postgres: PostgresInstall, progress: Progress
@@ -91,7 +97,10 @@ class Installation:
             await stop_polling(steps, failure)
 
     def _explained(self, error: ClusterError) -> ClusterError:
-        """Save the hosts' logs, and add their location and the lab differences to an error's hint."""
+        """Save the hosts' logs, and extend the hint of `error`.
+
+        The hint then lists how the lab differs from the user's files, and says where the logs are.
+        """
         hints = [error.hint] if error.hint else []
         if gaps := described(self._stack.differences):
             hints.append("\n  - ".join(["the cause may be a difference from your files:", *gaps]))
@@ -138,7 +147,7 @@ class Installation:
     async def _start_primary(self, first: StackHost) -> None:
         """Start the first node, and wait until it is the primary.
 
-        With Raft, start the other nodes too, for a quorum.
+        If Patroni uses its built-in Raft as the DCS, start the other nodes too, because Raft needs a quorum.
         """
         voters = self._nodes[1:] if uses_raft(self._stack) else []
         marks = [hosts.root_of(self._lab, host.name) / RAFT_VOTER.lstrip("/") for host in voters]
@@ -218,9 +227,9 @@ class Installation:
                 )
 
     async def _reconfigure(self, host: StackHost) -> None:
-        """Apply production's live settings and configuration files to a newly bootstrapped Patroni primary.
+        """Apply the user's Patroni settings from the DCS, and PostgreSQL's configuration files, to the new primary.
 
-        If there are any, Patroni is restarted, because some settings need a restart.
+        If anything was applied, Patroni is restarted, because some settings need a restart.
         """
         facts, live = self._cluster.facts["hosts"][host.name], self._stack.live_settings
         if "patroni" not in facts["units"]:
@@ -235,7 +244,7 @@ class Installation:
     async def _pause(self, host: StackHost) -> None:
         """Pause Patroni if it is paused in production.
 
-        This must follow the cloning, which a paused Patroni does not do.
+        Call this after the standbys have been cloned, because a paused Patroni does not clone.
         """
         if (live := self._stack.live_settings) and self._patroni.dynamic.is_paused:
             self._progress(f"pausing Patroni, as {live.origin} says")
@@ -243,9 +252,9 @@ class Installation:
             await self._command(host, live.origin, "patronictl", "-c", config, "pause", "--wait")
 
     async def _restore_files(self, host: StackHost) -> bool:
-        """Copy a node's held-back files into its new data and configuration directories, and reload PostgreSQL.
+        """Copy the user's files into a node's new data and configuration directories, and reload PostgreSQL.
 
-        Return whether the node has any such files.
+        The files were kept elsewhere while Patroni initialised the node. Return whether the node has any such files.
         """
         data = self._cluster.facts["hosts"][host.name]["data"]
         patroni = next(
@@ -320,7 +329,10 @@ class Installation:
         )
 
     def _require_founder(self, first: StackHost) -> None:
-        """Raise ClusterError if the first node's Patroni cannot bootstrap the cluster, and would wait for ever."""
+        """Raise ClusterError if Patroni on the first node cannot bootstrap the cluster and is waiting for a leader.
+
+        No leader would ever appear.
+        """
         member = self._patroni.members.get(first.name)
         if member and not member.can_bootstrap and _AWAITS_LEADER in self._logs.text(first, "patroni"):
             raise ClusterError(
@@ -338,8 +350,8 @@ class Installation:
             return True
         if _BOOTSTRAPPED.search(self._logs.text(first, "patroni")):
             return True
-        # Patroni's log level may hide those lines, so ask patronictl too. Do that rarely: each call takes a second of
-        # CPU time.
+        # Patroni's log level may hide the messages about the bootstrap, so ask patronictl too. Do that rarely: each
+        # call takes a second of CPU time.
         self._ask_leader_at_s = min(self._ask_leader_at_s, time.monotonic() + _ASK_DCS_EVERY_S)
         if time.monotonic() < self._ask_leader_at_s:
             return False
@@ -358,7 +370,8 @@ class Installation:
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
-        # Patroni takes two loops to choose a synchronous standby. Until then, it is enough to poll the primary.
+        # Patroni takes two cycles of its main loop to choose a synchronous standby. Until then, it is enough to poll
+        # the primary instead of every node.
         if awaits_sync and (first := (await cluster.sighting(cluster.spec.nodes[0])).survey):
             states = [standby.sync for standby in first.standbys if standby.state == "streaming"]
             if states == ["async"] * (len(self._nodes) - 1):
@@ -381,7 +394,8 @@ class Installation:
         log = self._logs.text(self._nodes[0], "patroni")
         if re.search(r"Synchronous standby status assigned to \[?'?\w", log):
             return ""
-        # Watch the log for two loops before asking patronictl, because each call takes a second of CPU time.
+        # While the log shows that Patroni is assigning a standby, wait up to twice loop_wait before asking
+        # patronictl, because each call takes a second of CPU time.
         loop_s = self._patroni.dynamic.timing["loop_wait"]
         self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + scaled(2 * loop_s))
         is_pending = "Assigning synchronous standby status" in log and time.monotonic() < self._ask_dcs_at_s

@@ -1,4 +1,4 @@
-"""Describes a stack's hosts for the rules that explain why a run failed."""
+"""Describes a lab's hosts and the clients' entry point, for the rules that explain from the logs why a run failed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ _PROXIES: Final = {"haproxy": "HAProxy", "pgpool": "Pgpool-II", "pgbouncer": "Pg
 
 
 def layout_of(facts: StackFacts) -> dict[str, str]:
-    """Return the result of ``System._layout``: each host's member name, and the clients' single entry point, if any."""
+    """Return the cluster manager's name for each host, and the clients' entry point if there is exactly one.
+
+    The keys are ``member.HOST``, ``entry.host`` and ``entry.program``, as ``System._layout`` specifies.
+    """
     layout = {f"member.{name}": host["member"] for name, host in facts["hosts"].items()}
     if entry := _lone_entry(facts):
         layout["entry.host"], layout["entry.program"] = entry

@@ -1,4 +1,4 @@
-"""Applies what ``collect`` observed on the running hosts to the review and to the lab."""
+"""Applies what ``outlast collect`` observed on the user's running hosts to the review and to the lab."""
 
 from __future__ import annotations
 
@@ -52,7 +52,10 @@ def review_facts(stack: Stack) -> Iterator[ReviewItem]:
 
 
 def correction_steps(stack: Stack) -> list[str]:
-    """Return a step for each error on the real hosts. These precede a fix, which may restart or promote a node."""
+    """Return an instruction for correcting each error that was observed on the user's real hosts.
+
+    The user must follow these before applying a fix, because a fix may restart or promote a node.
+    """
     return [
         f"First correct this, because the later steps assume healthy hosts: {problem.text('summary')}. "
         f"{problem.text('correction')}"
@@ -62,10 +65,10 @@ def correction_steps(stack: Stack) -> list[str]:
 
 
 def note_errors(stack: Stack) -> None:
-    """Record each error on the real hosts as a decisive lab difference, so that no drill can pass.
+    """Record each error on the user's real hosts as a difference from the lab that can change a drill's outcome.
 
-    Even an error that the lab reproduces may have no effect there, for example if the lab chooses another synchronous
-    standby.
+    This keeps drills from passing. It applies even to an error that the lab reproduces, because the error may have
+    no effect in the lab, for example if the lab chooses another synchronous standby.
     """
     for problem in (problem for problem in _problems(stack) if problem.is_error):
         stack.differ(
@@ -74,7 +77,7 @@ def note_errors(stack: Stack) -> None:
 
 
 def with_watchdog_warning(remedy: Remedy, stack: Stack) -> Remedy:
-    """Return the remedy, with a warning added to its cost if it needs a watchdog that some hosts lack."""
+    """Return the remedy, with a warning in its ``cost`` text if it needs a watchdog that a real host cannot use."""
     hosts = stack.observed.hosts if stack.observed and remedy.settings.get("watchdog") else ()
     lacking = [host.name for host in hosts if host.watchdog and host.watchdog.problem]
     if not lacking:
@@ -105,7 +108,7 @@ def withhold_programs(stack: Stack) -> None:
 
 
 def unobserved(stack: Stack) -> str:
-    """Return what the lab had to assume about the user's hosts, or ""."""
+    """Describe what was not observed on the user's real hosts, or return "" if everything was."""
     if stack.observed is None:
         return "the running hosts, with their services, permissions, firewalls and role settings"
     subjects = {host.name: ["the running host"] for host in stack.hosts}

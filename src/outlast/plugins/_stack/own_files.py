@@ -31,7 +31,7 @@ from outlast.plugins._stack.review import review_found
 RUN_AS_WRITTEN: Final = (
     *("patroni", "patronictl", "repmgr", "pgpool", "haproxy", "pgbouncer", "postgresql", "pg_hba", "etcd"),
 )
-"""The formats that both run as written and can be translated."""
+"""The file formats that a lab can run unchanged. They can also be translated into Outlast's own settings."""
 
 
 def review_of(
@@ -52,8 +52,8 @@ def review_of(
         return None
     review = review_found(found, ignore, cluster, rto_s)
     has_only_templates = not review.clusters and any(item.rule == "not-rendered" for item in review.items)
-    # Return no review if there are templates, but no cluster and no error. Otherwise one stray file would make the
-    # whole repository look reviewed.
+    # If the files hold unrendered templates but no cluster, return a review only if it found an error. Otherwise the
+    # review of one stray file would make the whole repository look reviewed.
     return None if has_only_templates and all(item.severity != "error" for item in review.items) else review
 
 
@@ -81,7 +81,10 @@ def review_for_lab(
     translate: bool = False,
     rto_s: float | None = None,
 ) -> FileReviews | None:
-    """Return the review of the cluster that a lab would run, or None if it has no such files. Raises ConfigError."""
+    """Return the review of the cluster that a lab would run. Raises ConfigError.
+
+    Return None if `sources` do not identify such a cluster through configuration files or operator manifests.
+    """
     found = own_files(sources)
     chosen = chosen_cluster(found, cluster, translate=translate) if found else None
     if found is None:
@@ -130,7 +133,12 @@ def own_files(sources: Sequence[str]) -> UserClusters | None:
 
 
 def chosen_cluster(found: UserClusters, name: str | None, *, translate: bool) -> UserCluster | None:
-    """Return the cluster to run in a lab, or None if the files must be translated to find it. Raises ConfigError."""
+    """Return the cluster whose configuration files a lab should run unchanged. Raises ConfigError.
+
+    Return None if there are no such clusters. Also return None if no cluster is called `name`, but importing the
+    files into Outlast's own settings may still find it: `translate` is set, or one of the files can only be
+    imported.
+    """
     if not found.clusters:
         return None
     if name is not None and not found.named(name) and (translate or named_deployment(found)):
@@ -139,7 +147,10 @@ def chosen_cluster(found: UserClusters, name: str | None, *, translate: bool) ->
 
 
 def named_deployment(found: UserClusters) -> str:
-    """Return why a file that the user named can only be translated, or ""."""
+    """Return a message if the user named a file that a lab cannot run unchanged, such as a Compose file, or else "".
+
+    Such a file can only be translated into Outlast's own settings.
+    """
     clusters = [found.strays, *(cluster.loose for cluster in found.clusters if cluster.loose)]
     used = {file.path for cluster in clusters for file in cluster.files}
     for file in found.listing.loose:

@@ -1,6 +1,6 @@
 """Unpacks programs into the cache without root privileges.
 
-Sealed hosts see each ``programs/NAME/usr`` directory of the cache as an overlay on ``/usr``.
+A lab's sandboxed hosts see each ``programs/NAME/usr`` directory of the cache as an overlay on ``/usr``.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ PACKAGES: Final = {
 
 
 def program_folder(name: str) -> Path:
-    """Return a program's directory in the cache, which is either complete or absent."""
+    """Return a program's directory in the cache. The directory exists only once the program is completely unpacked."""
     return cache_folder() / "programs" / name
 
 
@@ -97,9 +97,12 @@ def _merge(unpacked: Path, usr: Path) -> None:
                 continue
             target.parent.mkdir(parents=True, exist_ok=True)
             if link.startswith("/etc/") and (unpacked / link[1:]).is_file():
-                # Copy the link's target, because a host has its own /etc.
+                # Copy the file instead of the link, because a lab host has its own /etc, in which the link's target
+                # would be missing.
                 shutil.copy(unpacked / link[1:], target)
-            elif not (link and target.exists()):  # /bin/ip and /usr/bin/ip may be a file and a link to it
+            # Never replace a file with a link. /bin/ip and /usr/bin/ip move to the same path, and one may be a link
+            # to the other.
+            elif not (link and target.exists()):
                 path.replace(target)
     # The package's install script would create this link.
     if java := max(usr.glob("lib/jvm/*/bin/java"), default=None):

@@ -1,4 +1,7 @@
-"""Finds the programs that a stack needs on this machine, and puts them at the paths that its files name."""
+"""Finds on this machine the programs that the user's configuration needs, and provides them on the lab's hosts.
+
+Each program appears at the path that the user's files name.
+"""
 
 from __future__ import annotations
 
@@ -55,12 +58,15 @@ class HostPrograms:
 
 
 def layers() -> list[Path]:
-    """Return the directories that make up a host's /usr: what ``outlast install`` has fetched, and the machine's."""
+    """Return the directories that are overlaid to form a lab host's /usr.
+
+    These are the directories that ``outlast install`` has fetched, and last this machine's own /usr.
+    """
     return [*sorted(cache_folder().glob("programs/[!.]*/usr")), Path("/usr")]
 
 
 def library_path() -> str:
-    """Return the ``LD_LIBRARY_PATH`` with which a fetched program runs outside a sealed host."""
+    """Return the ``LD_LIBRARY_PATH`` for running a program from ``outlast install`` outside a lab host's sandbox."""
     return ":".join(str(path) for layer in layers()[:-1] for path in layer.glob("lib/*-linux-*"))
 
 
@@ -165,7 +171,7 @@ def postgres_for(
 
 
 def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
-    """Raise UnavailableError, with install commands, if this machine lacks a program that the stack needs.
+    """Raise UnavailableError, with install commands, if this machine lacks a program that the user's files need.
 
     The programs in `given` are not checked.
     """
@@ -213,7 +219,7 @@ def _etcd_programs(builds: HostPrograms) -> dict[str, Path]:
 
 
 def client_script() -> str:
-    """Return the program that asks a host's init to run a command."""
+    """Return the source of a script that asks a lab host's init process to run a command on its behalf."""
     return f"#!{sys.executable} -IS\n{Path(client.__file__).read_text()}"
 
 
@@ -223,7 +229,10 @@ def _outlast_script(code: str) -> str:
 
 
 def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
-    """Add the lab's stand-ins and launchers to a host. Return the symlinks that it needs to this machine's programs."""
+    """Add the scripts that a lab host needs: Patroni's launchers, its init, and substitutes for system commands.
+
+    Return the symlinks that the host also needs, mostly to programs on this machine, as a map from link to target.
+    """
     text, postgres = statements(host), builds.postgres
     stated = re.findall(r"(?<![\w.-])(/[\w./-]*bin)/([\w-]+)", text)
     links = {
@@ -253,8 +262,8 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
             links[path] = postgres.bin_dir / name
         elif name not in commands.NAMES and (found := etcd.get(name) or locate(name)):
             links[path] = _on_host(found)
-    # Copy the programs of keepalived's checks. With enable_script_security, keepalived ignores a check whose program is
-    # not owned by the host's root user.
+    # Give the host its own copy of each program that a keepalived check runs. With enable_script_security,
+    # keepalived ignores a check whose program is not owned by the host's root user.
     for keepalived in (service for service in services_of(host) if service.program == "keepalived"):
         for script in keepalived_of(keepalived).scripts.values():
             name = Path(script.command.text.partition(" ")[0]).name

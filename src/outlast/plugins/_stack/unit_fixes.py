@@ -19,7 +19,7 @@ from outlast.plugins.postgres.editing.diff import new_file_diff
 from outlast.sdk import Remedy, UnavailableError
 
 RESTART_SECTIONS: Final = ("unit", "services")
-"""The first components of a restart fix's keys, as in ``unit.pgbouncer.Restart`` or ``services.proxy.restart``."""
+"""The prefixes of a restart fix's setting keys, as in ``unit.pgbouncer.Restart`` or ``services.proxy.restart``."""
 COMPOSE_SERVICE: Final = "ComposeService"
 """The custom unit directive that holds the Compose service's name, in a unit that represents a container."""
 RESTART_POLICY: Final = "unless-stopped"
@@ -63,7 +63,7 @@ def _settings(service: HostService) -> dict[str, object]:
 
 
 def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[ConfigChange]:
-    """Return the new files for the settings of ``restart_remedy``. Raises UnavailableError."""
+    """Return the systemd drop-ins to create for the `settings` from ``restart_remedy``. Raises UnavailableError."""
     changes: dict[Path, ConfigChange] = {}
     for program in sorted(PROGRAMS):
         services = [own for own in slow_to_restart(stack, program) if _settings(own).keys() & settings.keys()]
@@ -94,7 +94,11 @@ def _drop_in_name(services: Sequence[HostService]) -> str:
 
 
 def _drop_in_directory(stack: Stack, service: HostService) -> Path:
-    """Return the host's copy of /etc/systemd/system, or the directory that holds all loose files."""
+    """Return the directory, among the user's files, in which to create a service's drop-in.
+
+    If the files are arranged by host, this is the host's copy of /etc/systemd/system. Otherwise it is the deepest
+    directory that contains all of the files.
+    """
     if not stack.is_by_host:
         origins = [file.origin for host in stack.hosts for file in host.files.values() if file.origin]
         return Path(os.path.commonpath([Path(origin).resolve().parent for origin in origins]))

@@ -38,7 +38,7 @@ def mark_unread_files(stack: Stack) -> None:
 
 
 def text_read_by(service: HostService) -> str:
-    """Return a service's directives, its configuration, and the scripts and other files that these name."""
+    """Return as one text a service's unit directives, its configuration, and the files that either refers to."""
     host, directives = service.host, _directives(service)
     paths = files_named(host, _own_files(service), [directives])
     return "\n".join([directives, *(_code(host, path) for path in sorted(paths) if "/systemd/" not in path)])
@@ -85,11 +85,13 @@ def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
         path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
         name = posixpath.basename(path)
         if word.lstrip("-").startswith("/"):
-            endings.add(path)  # match by suffix, because a variable may precede the path
+            # Match by suffix, because a variable may precede the path, as in ${BASE}/bin/check.sh.
+            endings.add(path)
         else:
             endings |= {f"/{name}", f"/{name}.py", f"/{name}.service"}
             beginnings.add(f"/etc/systemd/system/{name.removesuffix('.service')}.service.d/")
-        if name not in PROGRAMS:  # a command such as pgbackrest finds its own configuration
+        # The word may be a command, such as pgbackrest, that reads /etc/NAME/ or /etc/NAME.conf by default.
+        if name not in PROGRAMS:
             beginnings |= (
                 {f"/etc/{name}/", f"/etc/{name}.conf"} if name not in ("default", "systemd") else set()
             )

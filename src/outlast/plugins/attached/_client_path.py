@@ -20,7 +20,7 @@ from outlast.timeout_scaling import scaled
 _INACTIVE: Final = """
 for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || record inactive "$unit"; done
 """
-"""A script that records the units that are not running.
+"""A shell script that reports which of the systemd units in its arguments are not running.
 
 It checks SubState, because an init script's unit stays active after its program has exited.
 """
@@ -29,7 +29,9 @@ It checks SubState, because an init script's unit stays active after its program
 async def route_trouble(cluster: AttachedServers) -> str:
     """Return why the clients' entry point does not lead to a primary, or ""."""
     if cluster.attached.client_machines:
-        return ""  # this machine may lack access; the drill checks the route from the client machines
+        # The clients run on other machines, and this machine may be unable to reach their entry point. The drill
+        # checks the entry point from those machines instead.
+        return ""
     dsn = cluster.routes()[0].dsn
     try:
         async with await open_connection(dsn, autocommit=True, prepare_threshold=None) as client:
@@ -51,7 +53,7 @@ async def unit_trouble(attached: AttachedSpec) -> str:
 
 
 async def stopped_units(attached: AttachedSpec) -> dict[str, list[str]]:
-    """Return the recorded systemd units that are not running, by host. Raises HostError."""
+    """Return, by host, the systemd units that were recorded at attach time and are not running. Raises HostError."""
     hosts = [host for host in attached.hosts if str(host.via).startswith(SSH)]
     answers = await asyncio.gather(
         *(

@@ -1,4 +1,7 @@
-"""The checks of ``outlast doctor --lab`` that an attached cluster shares with the review of collected facts."""
+"""The checks of ``outlast doctor --lab`` for whether an attached cluster could fail over.
+
+They report problems under the same rules as the review of what ``outlast collect`` observes on running hosts.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from outlast.systems.base import ClusterView
 
 
 async def examine_failover(cluster: AttachedServers, hosts: NodeHosts) -> list[Diagnosis]:
-    """Report the problems that the machines and the manager's API show, and what was not checked."""
+    """Return the obstacles to a failover that the hosts and the manager report, and what was not checked."""
     problems = list(hosts.problems)
     remarks = list(_coverage(hosts))
     if manager := eligibility_reporter(cluster):
@@ -53,7 +56,8 @@ def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> It
         yield FactProblem(
             "manager-paused", view.primary, {"manager": manager, "command": "patronictl resume"}
         )
-    if state.lists_others:  # a standby that is not attached may take over
+    # The manager also knows nodes that were not attached to Outlast, and one of those may be able to take over.
+    if state.lists_others:
         return
     standbys = {node.name for node in view.nodes} - {view.primary} - state.absent
     if standbys <= state.barred:
@@ -64,7 +68,10 @@ def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> It
 
 
 def _silent_apis(state: Eligibility, hosts: NodeHosts) -> Iterator[Diagnosis]:
-    """Report each node whose manager API did not respond. It is only a note: a user may reach just one node's API."""
+    """Yield a note for each node whose watchdog was not checked because its manager's API did not respond.
+
+    This is not an error, because the user may have access to only one node's API.
+    """
     for name, error in sorted(state.silent.items()):
         if name not in hosts.hosts or hosts.hosts[name].manager is None:
             yield Diagnosis(

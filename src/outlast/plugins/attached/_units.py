@@ -16,9 +16,10 @@ _BOOT_TARGET: Final = "multi-user.target"
 
 
 class HostUnits:
-    """Queries the systemd units in ``hosts`` through the agents, and plans steps for them.
+    """Queries the systemd units of an attached cluster's hosts, and plans the steps that start or stop them.
 
-    Nothing is changed on the machines. A failed query raises HostError.
+    The queries go through Outlast's agent process on each machine, and change nothing there. A failed query raises
+    HostError.
     """
 
     def __init__(self, attached: AttachedSpec, machines: Machines) -> None:
@@ -32,7 +33,10 @@ class HostUnits:
         }
 
     def selector(self, host: str, program: str) -> str:
-        """Return the agent's selector for a program's processes: its unit if it has one, to exclude other instances."""
+        """Return the string by which Outlast's agent on a host finds a program's processes.
+
+        It names the program's systemd unit if there is one, so that other instances of the program do not match.
+        """
         unit = self.of(host).get(program)
         return f"unit {unit}" if unit else program
 
@@ -100,9 +104,9 @@ class HostUnits:
     async def expected_after_boot(self, host: str) -> list[str]:
         """Return the running units that must run again after a boot.
 
-        PostgreSQL is left out because it has its own health checks, and repmgrd because it depends on PostgreSQL.
-        Except for the DCS, a program that runs on no other node is left out too, because it may run only on the
-        primary.
+        PostgreSQL is left out because it has its own health checks, and repmgrd because it depends on PostgreSQL. On
+        a database node, a program that runs on no other node is left out too. It may be meant to run only on the
+        primary, which this host may no longer be after the boot. A DCS member is always expected.
         """
         nodes = {node.name for node in self._attached.nodes}
         programs = await self._running_programs(host) - {"postgres", "repmgrd"}

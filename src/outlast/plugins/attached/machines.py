@@ -1,4 +1,7 @@
-"""The machines of an attached cluster during one command: their agents, and the facts that the agents report."""
+"""Manages the agents (Outlast's helper processes) on an attached cluster's machines for the duration of one command.
+
+It also keeps what the agents report about their machines.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,10 @@ from outlast.timeout_scaling import scaled, unscaled
 from outlast.units import NS_PER_S
 
 HERE: Final = "this machine"
-"""The machine on which hooks run. It has an agent too, so that hooks are undone if Outlast is killed."""
+"""The name for the machine that runs Outlast, and with it the hooks: the user's own commands for faults.
+
+This machine has an agent process too, which undoes the hooks' faults if Outlast is killed.
+"""
 
 BOOT_S: Final = 600.0
 """The seconds that a machine may be unreachable during a reboot. A server's firmware alone can take minutes."""
@@ -50,10 +56,11 @@ SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_s
 
 @dataclass(frozen=True, slots=True)
 class MachineFacts:
-    """Facts about a machine.
+    """How a machine is reached, and what Outlast's agent can do on it.
 
-    ``address`` and ``port`` are where its peers reach its server, or its sshd if it has no node. The fields after
-    them come from ``remote_agent.capabilities``.
+    ``address`` and ``port`` are where the other machines reach its PostgreSQL server, or its sshd if it runs no
+    database node. ``net_admin`` is whether the agent has CAP_NET_ADMIN, ``network`` identifies the agent's network
+    namespace, and ``ssh_ports`` are the server ports of its SSH sessions.
     """
 
     data_directory: str
@@ -81,7 +88,7 @@ class MachineState:
 
 
 class Machines:
-    """The agents on the cluster's machines.
+    """Starts and holds the agents: the helper processes that Outlast runs on the cluster's machines.
 
     Attributes:
         problems: For each machine that cannot be used, the reason.
@@ -115,15 +122,15 @@ class Machines:
         self.recovered: list[str] = []
         self.in_force: set[str] = set()
         self.broken: list[str] = []
-        """The targets of the faults that are not healed yet, for the quorum guard."""
+        """The targets of the faults that are not healed yet. They count as down when Outlast checks the quorum."""
         self.without_dcs: list[str] = []
-        """The entries of ``broken`` whose fault would also take down a DCS member there."""
+        """The entries of ``broken`` whose fault also takes down the DCS member on that host, if the host has one."""
         self.states: dict[str, MachineState] = {}
         """What each machine reported when its latest agent started."""
         self.reboots: dict[tuple[str, str], int] = {}
-        """The monotonic time of each reboot, by the machine's name and the ID of the boot that ended."""
+        """When each reboot happened, in monotonic nanoseconds, by the machine's name and its previous boot ID."""
         self.events: list[Said] = []
-        """The events that Outlast itself noticed on the machines. They are added to the copied logs."""
+        """The events that Outlast itself noticed on the machines. They are added to the logs copied from there."""
         self.owed: dict[str, list[str]] = {}
         """For each rebooted machine, the units that must run again before the cluster counts as healthy."""
         self.left_down: set[str] = set()
@@ -157,12 +164,15 @@ class Machines:
                 if recover and await agent.ask("recover", self._attached.command_timeout_s):
                     self.recovered.append(f"a fault on {name}")
                 if name in self._nodes:
-                    with contextlib.suppress(psycopg.Error, OSError):  # retried when its server is needed
+                    # The server may be down. ``facts`` tries to identify the machine again when that is needed.
+                    with contextlib.suppress(psycopg.Error, OSError):
                         await self._identify(name)
             except HostError as error:
                 self.problems[name] = error.message
 
-        await enter(HERE)  # first, because its recovery may power a machine on again
+        # Start the local agent first, because undoing a fault that was left behind may power another machine on
+        # again.
+        await enter(HERE)
         await asyncio.gather(*(enter(name) for name in self.access if name != HERE))
 
     async def close(self) -> None:
@@ -176,7 +186,7 @@ class Machines:
         )
 
     async def client_dsns(self, dsn: str) -> list[str]:
-        """Return a connection string for each client machine that routes through that machine. Raises HostError.
+        """Return one variant of ``dsn`` for each client machine, which connects through that machine. Raises HostError.
 
         Only ``hostaddr`` differs, so certificates and password files are still matched against the host name.
         """
@@ -234,7 +244,7 @@ class Machines:
         return MachineState(**await (await self.agent(name)).ask("machine"))
 
     async def server_processes(self, node: str) -> list[ProcessInfo]:
-        """Return the children of a node's server, or [] if it has no agent at the moment. Raises HostError."""
+        """Return the child processes of a node's postmaster, or [] if no agent is connected there. Raises HostError."""
         agent, facts = self._agents.get(node), self._facts.get(node)
         if agent is None or facts is None or not agent.is_connected:
             return []
@@ -247,7 +257,7 @@ class Machines:
         Machines with an active fault are asked last, because a frozen machine still holds an address that has moved.
 
         Args:
-            place: The address, or a host name that this machine resolves to it.
+            place: The IPv4 address, or a host name. A name is resolved on the machine that runs Outlast.
         """
         if named := [node.name for node in self._attached.nodes if node.host == place]:
             return named[0]
@@ -265,7 +275,8 @@ class Machines:
         """Wait for a machine that may be rebooting. Raises HostError.
 
         Args:
-            after_boot: The ID of a boot that must have ended.
+            after_boot: The machine's old boot ID. If it is given, also wait until the machine reports a different
+                one.
         """
 
         async def unmet() -> str:
@@ -291,7 +302,7 @@ class Machines:
             raise HostError(f"{node} is unreachable: {one_line(error)}") from error
 
     async def verify(self, servers: Iterable[str]) -> None:
-        """Prove again that ``via`` leads to the right machine for each of these names. Raises HostError."""
+        """Check again that each machine's access setting, ``via``, leads to the right machine. Raises HostError."""
         for node in servers:
             self._facts.pop(node, None)
             await self.facts(node)
@@ -319,7 +330,7 @@ class Machines:
         )
 
     def cannot_filter(self, name: str) -> str | None:
-        """Return why packets cannot be dropped on a machine whose facts are known, or None."""
+        """Return why packets cannot be dropped on a machine, or None. Call ``facts`` for the machine first."""
         networks = [
             remote_agent.capabilities()["network"],
             *(facts.network for facts in self._facts.values()),
@@ -331,11 +342,12 @@ class Machines:
         return None
 
     def ssh_callers(self, name: str) -> tuple[set[int], list[tuple[str, int]]]:
-        """Return the ports and callers that a packet filter must spare. See ``ruleset.silence_table``.
+        """Return the SSH server ports and SSH clients that a packet filter on a machine must let through.
 
-        Outlast may need a second SSH session to undo a fault, so its whole address is spared. If Outlast connects
-        through one of the cluster's hosts, only the current session is spared, because that host's other connections
-        must be blocked.
+        Each client is an address and a port, where port 0 means any. Outlast may need a second SSH session to undo a
+        fault, so any port at its address is allowed. If Outlast connects through one of the cluster's hosts, only
+        the current session's port is allowed, because that host's other connections must be blocked. See
+        ``ruleset.silence_table``.
         """
         sessions = self.states[name].sessions
         inside = {
@@ -345,9 +357,10 @@ class Machines:
         return {port for _peer, _peer_port, _own, port in sessions}, callers
 
     async def _identify_other(self, name: str) -> MachineFacts:
-        """Verify that ``via`` leads to the machine that was attached, and return the machine's facts.
+        """Identify a machine that runs no database node, and return its details. Raises HostError.
 
-        The address is checked too, because a cloned machine has the same identity.
+        Its access setting, ``via``, must lead to a machine with the identity that was recorded at attach time. The
+        address is checked too, because a cloned machine has the same identity.
         """
         state, address = await self.state(name), self._attached.host(name).address
         pinned = json.loads(self._identities.read_text()) if self._identities.exists() else {}
@@ -362,7 +375,11 @@ class Machines:
         return self._facts[name]
 
     async def _identify(self, name: str) -> MachineFacts:
-        """Prove that ``via`` leads to the node's machine: the agent must find the backend of a new connection there."""
+        """Check that a node's access setting, ``via``, leads to the right machine, and return the machine's details.
+
+        This opens a connection to the node's PostgreSQL. The agent must find that connection's backend process on
+        the machine where it runs.
+        """
         if name not in self._nodes:
             return await self._identify_other(name)
         agent, timeout_s = await self.agent(name), scaled(ANSWER_TIMEOUT_S)

@@ -1,4 +1,7 @@
-"""The runtime of attached clusters. It starts nothing: its labs are the records that ``outlast attach`` writes."""
+"""The lab runtime for attached clusters.
+
+It starts no hosts. Here, a lab is only the directory in which ``outlast attach`` records an existing cluster.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ class AttachedRuntime:
     """Implements ``Runtime`` and ``AdoptsClusters`` from ``outlast.hosts.runtimes``."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why an ability is unavailable. Attached hosts have none of them."""
+        """Return why Outlast cannot control a host's disk, memory or clock. It never can on an attached cluster."""
         return f"Outlast cannot control the {ability} of an attached cluster's hosts"
 
     async def create(self, folder: Path, plan: LabPlan) -> AttachedLab:
@@ -33,7 +36,7 @@ class AttachedRuntime:
         return AttachedLab.open(folder)
 
     def remains(self, folder: Path) -> AttachedLab:
-        """Return a handle that can destroy the lab, using only its directory."""
+        """Return a handle that can delete Outlast's record of the cluster. It needs only the record's directory."""
         return AttachedLab(folder, ())
 
     def require(self, lab: Lab, act: str) -> None:
@@ -44,7 +47,7 @@ class AttachedRuntime:
         attached(lab).require(act)
 
     def system(self) -> System[Any]:
-        """Return the system of attached clusters."""
+        """Return the ``System`` plugin for attached clusters."""
         from outlast.plugins.attached.system import AttachedSystem  # imported lazily: it loads psycopg
 
         return AttachedSystem()

@@ -1,4 +1,4 @@
-"""Picks the attached cluster among those that one manager lists, such as the formations of a monitor."""
+"""Picks the cluster to attach when a manager lists several, as a pg_auto_failover monitor does with its formations."""
 
 from __future__ import annotations
 
@@ -21,10 +21,11 @@ def matching_scopes(
     places: Collection[tuple[str, int]] = (),
     names: Collection[str] = (),
 ) -> list[str]:
-    """Return the scopes that a set of servers may belong to.
+    """Return the scopes (cluster names) among `members` that the servers being attached may belong to.
 
-    A different system identifier rules a scope out. Clones share their identifier, so they are distinguished
-    by the servers' replication slots, then by their addresses, then by their names.
+    The other arguments describe those servers. A scope with a different PostgreSQL system identifier is ruled out.
+    Cloned clusters share their identifier, so they are told apart by the servers' replication slots, then by their
+    hosts and ports (`places`), then by their names.
     """
     if any(system_ids):
         members = [member for member in members if member.system_id in system_ids]

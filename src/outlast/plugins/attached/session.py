@@ -1,4 +1,7 @@
-"""One command's session on an attached cluster. What it sets up there is removed however the command ends."""
+"""Reserves an attached cluster for one command, and prepares it for a workload.
+
+Whatever is set up on the cluster is removed afterwards, no matter how the command ends.
+"""
 
 from __future__ import annotations
 
@@ -38,10 +41,13 @@ LOG: Final = logging.getLogger(__name__)
 
 SQL_TIMEOUT_S: Final = 15.0
 _CLEAN_UP_WAIT_S: Final = 60.0
-"""The longest wait for a primary. The run has already waited for the cluster to recover."""
+"""How long the cleanup waits for a primary at most. The run has already waited for the cluster to recover."""
 IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
-"""A marker file in the lab directory. It exists from before the schema is created until after it is dropped."""
+"""A marker file in the lab's directory, which shows that the workload's schema may still need to be dropped.
+
+It is written before the schema is created, and deleted after the schema is dropped.
+"""
 CLEANING_TIMEOUT_S: Final = 120.0
 _RESERVED: Final[ContextVar[Path | None]] = ContextVar("reserved", default=None)
 _QUALIFIED: Final = (
@@ -54,7 +60,10 @@ _QUALIFIED: Final = (
     "rw-register",
     "set",
 )
-"""The workloads that use only their declared ``tables``, so that ``WorkerConfig.schema`` can confine them."""
+"""The workloads that can be kept inside the workload's schema without a search_path.
+
+They use only their declared ``tables``, so ``WorkerConfig.schema`` can qualify every table name.
+"""
 _CLIENT_RIGHTS: Final = f"""
 SELECT current_schemas(false)::text[], current_user, current_database(),
   (SELECT pg_has_role(nspowner, 'USAGE') FROM pg_namespace WHERE nspname = '{LOAD_NAME}')
@@ -63,7 +72,10 @@ SELECT current_schemas(false)::text[], current_user, current_database(),
 
 @runtime_checkable
 class HasJanitor(Protocol):
-    """A cluster on a platform where Outlast creates objects that, unlike agents, cannot clean up after themselves."""
+    """A cluster on a platform, such as Kubernetes, where the objects that Outlast creates survive if it is killed.
+
+    Such objects need a separate cleanup. Outlast's agent processes on ordinary hosts clean up by themselves.
+    """
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
         """Ensure that the workload's schema is dropped if this process dies inside the with block."""
@@ -82,8 +94,8 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
     does not change the verdict.
 
     Args:
-        faults: Whether to start the agents, provided that any fault is allowed. They first undo what a killed
-            run left behind.
+        faults: Whether the command injects faults. If so, and if the user has allowed any fault, Outlast starts its
+            agent processes on the machines. They first undo what a killed run left behind.
     """
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
         if isinstance(cluster, HasJanitor):
@@ -112,7 +124,8 @@ async def reserved(
     Args:
         cleaning: Whether this process is cleaning up after a killed command. If so, the next command waits
             for it instead of failing.
-        for_sessions: Whether the with block may open sessions of its own, as an assessment does for its drills.
+        for_sessions: Whether code in the with block may reserve the cluster again, which then succeeds at once. An
+            assessment does that for each of its drills.
     """
     folder, name = cluster.lab.folder, cluster.lab.name
     if _RESERVED.get() == folder:
@@ -129,7 +142,8 @@ async def reserved(
                 hint="wait for it to finish, or interrupt it; it heals its faults and cleans up before exiting",
             ) from None
         if cleaning:
-            turn.push_async_callback(stack.aclose)  # so that the next command finds the cluster free
+            # Release in-use.lock before cleaning.lock, so that the command that is waiting finds the cluster free.
+            turn.push_async_callback(stack.aclose)
         else:
             await turn.aclose()
         if for_sessions:
@@ -138,7 +152,10 @@ async def reserved(
 
 
 async def remove_leftovers(cluster: AttachedServers) -> list[str]:
-    """Remove what killed commands left on the platform, and list it. A failure goes into ``machines.problems``."""
+    """Remove the objects that killed commands left on a platform such as Kubernetes, and return their names.
+
+    An error is recorded in ``machines.problems`` instead of being raised.
+    """
     try:
         return await cluster.remove_leftovers() if isinstance(cluster, HasJanitor) else []
     except OutlastError as error:
@@ -188,7 +205,8 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
     """Raise ConfigError if a workload sets a timeout that has no effect because its clients use a relay.
 
     Args:
-        working: The timeouts that still work. See ``AttachedServers.relayed_timeouts``.
+        working: The client timeouts that still work through the cluster's relay, or None if it has no relay. If any
+            client runs on another machine, only the query timeout works, whatever this says.
     """
     if any(machine != LOCAL for machine in attached.client_machines):
         working = ("query",)
@@ -224,8 +242,9 @@ async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
 async def node_names(cluster: AttachedServers) -> dict[str, str]:
     """Return a map from addresses to node names.
 
-    Its keys are each node's ``host:port``, and its ``SERVER_ADDRESS`` if that is unique. Clients behind a
-    balancer need the latter.
+    Each node is listed under the ``host:port`` at which Outlast reaches it. It is also listed under the address that
+    its server reports in SQL (``SERVER_ADDRESS``), if that is unique. Clients behind a load balancer can identify
+    their node only by the second form.
     """
     addresses = {}
     for node in cluster.attached.nodes:
@@ -235,7 +254,8 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
                     connection, f"SELECT {SERVER_ADDRESS}", SQL_TIMEOUT_S
                 )
     shared = Counter(addresses.values())
-    # Leave out local addresses: a pooler on any node reaches its own server at one, so they identify no node.
+    # Leave out loopback addresses and Unix sockets. A pooler on any node reaches its own server that way, so they
+    # identify no node.
     names = {
         address: name
         for name, address in addresses.items()
@@ -245,7 +265,10 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
 
 
 async def _verify_load(cluster: AttachedServers) -> None:
-    """Raise WrongTargetError unless the nodes, and the route from each client machine, lead to the cluster."""
+    """Raise WrongTargetError if a node's address, or the clients' connection string, leads to another cluster.
+
+    The connection string is tried from each client machine.
+    """
     servers = await cluster.verify()
     if servers and (cluster.reached().clients or cluster.attached.client_machines):
         for dsn in await cluster.machines.client_dsns(cluster.routes()[0].dsn):
@@ -254,7 +277,10 @@ async def _verify_load(cluster: AttachedServers) -> None:
 
 
 async def _refresh_sync(cluster: AttachedServers) -> None:
-    """Read the synchronous mode again, and store it in the lab, from which a run reloads its cluster."""
+    """Read the cluster's synchronous mode again, and save any change in the lab's directory.
+
+    A run loads the cluster from that directory, so it would otherwise see the old mode.
+    """
     before, spec = cluster.attached.sync, cluster.spec
     await cluster.refresh_sync()
     if cluster.spec != spec or cluster.sync.mode not in (before, UNKNOWN):
@@ -270,7 +296,8 @@ async def _refresh_sync(cluster: AttachedServers) -> None:
 async def _probe_as_clients(cluster: AttachedServers) -> None:
     """Find the SQL functions that a workload client may not call, and read the client's synchronous_commit.
 
-    This connects as a client does, because the client's role and route may differ from those of Outlast's probes.
+    This connects as a client does, because a client's role and connection path may differ from those that Outlast
+    uses to monitor the nodes.
     """
     if cluster.sync.mode == UNKNOWN:
         await _refresh_sync(cluster)
@@ -336,10 +363,13 @@ async def _wait_until_unused(primary: Connection) -> None:
 
 
 def require_confined(cluster: AttachedServers, workloads: Sequence[WorkloadSpec]) -> None:
-    """Raise UnavailableError unless the route confines its clients, or the workloads name their schema.
+    """Raise UnavailableError if the clients' table names could resolve to tables outside the workload's schema.
+
+    That cannot happen if the connections have that schema as their search_path, or if every workload qualifies its
+    table names with the schema.
 
     Args:
-        workloads: The workloads to run. This is empty if something else uses the route, such as a user's test.
+        workloads: The workloads to run. This is empty if other code uses the connections, such as a user's test.
     """
     if cluster.route_refusal and not (workloads and all(spec.name in _QUALIFIED for spec in workloads)):
         raise UnavailableError(
@@ -367,7 +397,12 @@ async def _search_path(dsn: str) -> str:
 
 
 async def _check_route(cluster: AttachedServers) -> None:
-    """Choose connection options that confine clients to the workload's schema. A pooler may reject or ignore them."""
+    """Choose connection options that set the clients' search_path to the workload's schema.
+
+    A pooler may reject or ignore such options. If the cluster file sets ``clients``, connecting without them is
+    therefore tried too. If the search_path is still wrong, ``route_refusal`` records that. Raises UnavailableError
+    if the clients cannot connect.
+    """
     for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):
         cluster.route_options, failure = options, None
         dsn = make_conninfo(cluster.routes()[0].dsn, connect_timeout=int(scaled(IDLE_TIMEOUT_S)))

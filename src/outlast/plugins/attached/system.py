@@ -1,4 +1,4 @@
-"""The system of attached clusters. It is not listed, because it cannot be deployed."""
+"""The ``System`` plugin for attached clusters. It is left out of the list of systems, because it cannot be deployed."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class AttachedSystem(System[AttachedCluster]):
         return {**cluster.host_versions, **await running_version(cluster)}
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
-        """Return the cluster that a lab records."""
+        """Return the attached cluster whose details are stored in the lab's directory."""
         if (lab.folder / RECORD).exists():
             # imported lazily: it loads the faults and Docker's client
             from outlast.plugins.attached._containers.cluster import ScratchCluster

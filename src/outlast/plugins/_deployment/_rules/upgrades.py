@@ -1,4 +1,4 @@
-"""The rule for the package upgrades that a host installs by itself."""
+"""The review rule about unattended package upgrades that restart the cluster's services."""
 
 from __future__ import annotations
 

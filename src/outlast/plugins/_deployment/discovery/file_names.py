@@ -74,21 +74,21 @@ _USUAL_DIRECTORIES: Final = _set_of(
     "shared systemd system unit units service services sysctl script scripts bin sbin usr local var lib opt main",
     "data setup provision",
 )
-"""Words in the names of directories that subdivide one cluster's files, rather than separate clusters."""
+"""Words in directory names that only organise one cluster's files, and do not suggest a separate cluster."""
 
 
 def words_in(names: Iterable[str]) -> set[str]:
-    """Return the words of some names, in lower case and without digits."""
+    """Return the words in file or directory names, in lower case and without digits."""
     return set(re.findall("[a-z]+", " ".join(names).lower()))
 
 
 def environments_in(names: Iterable[str]) -> frozenset[str]:
-    """Return the environments, such as ``prod``, that some names mention."""
+    """Return the environments, such as ``prod``, that file or directory names mention."""
     return frozenset(_ENVIRONMENTS[word] for word in words_in(names) if word in _ENVIRONMENTS)
 
 
 def are_usual_directories(names: Iterable[str], own_words: Collection[str]) -> bool:
-    """Return whether directory names consist only of program names, role names and the words in ``own_words``."""
+    """Return whether directory names have only generic words, such as ``patroni`` or ``conf``, and ``own_words``."""
     return all(word in _USUAL_DIRECTORIES or word in own_words for word in words_in(names))
 
 
@@ -104,12 +104,16 @@ def is_script_name(name: str) -> bool:
 
 
 def is_template_name(name: str) -> bool:
-    """Return whether a file is meant to be rendered."""
+    """Return whether a file's name marks it as a template, as ``patroni.yml.j2`` does."""
     return _TEMPLATE.fullmatch(name.lower()) is not None
 
 
 def is_configuration_name(name: str) -> bool:
-    """Return whether a file has a suffix of configuration files, or else a program's name and no suffix of text."""
+    """Return whether a file's name suggests configuration.
+
+    It does if it has a suffix such as ``.conf``. It also does if it contains a cluster program's name, unless it
+    ends in ``.txt``, ``.out`` or ``.log``.
+    """
     is_text = name.lower().endswith((".txt", ".out", ".log"))
     return _CONFIGURATION.fullmatch(name.lower()) is not None or (mentions_program(name) and not is_text)
 
@@ -143,14 +147,15 @@ def originals_of(name: str) -> set[str]:
 
 
 def rendered_paths(path: str) -> list[str]:
-    """Return where a script may save a file once it has filled in the variables."""
+    """Return the paths at which a script may save the template ``path`` after filling in its variables."""
     return [f"{path}.{suffix}" for suffix in ("rendered", "generated")]
 
 
 def is_spare_directory(name: str, siblings: Sequence[str]) -> bool:
     """Return whether a directory holds old copies.
 
-    A directory ``backup`` next to ``master`` or ``primary`` is treated as a host instead.
+    A directory named ``backup`` does not count if a sibling is named ``master`` or ``primary``, because it then
+    holds the files of the backup host.
     """
     is_role = name.lower().rstrip("0123456789") == "backup" and bool(
         words_in(siblings) & {"master", "primary"}

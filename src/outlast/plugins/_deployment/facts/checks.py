@@ -1,4 +1,4 @@
-"""Finds the facts that would prevent a failover or lose commits."""
+"""Finds the problems on running hosts that would prevent a failover or lose commits."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ REPLAY_LAG_MAX_S: Final = 30
 
 
 def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
-    """Return what is wrong on some hosts, errors first."""
+    """Return the problems of the given hosts, errors first."""
     checks = (
         _services,
         _permissions,

@@ -1,4 +1,7 @@
-"""Compares each node and proxy with the primary. A standby's mistakes stay hidden until it is promoted."""
+"""Checks that the standbys and the proxies are set up to match the primary.
+
+Otherwise a mistake on a standby would stay hidden until that standby is promoted.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ def problems_of(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
 
 
 def primary_of(server: ServerFact, hosts: Sequence[ObservedHost]) -> ObservedHost | None:
-    """Return the first primary of a server's cluster."""
+    """Return the first of `hosts` that is a primary with the same system identifier as `server`, or None."""
     return next((host for host in _nodes_of(server, hosts) if host.is_primary), None)
 
 
@@ -73,8 +76,8 @@ def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -
 def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
     """Yield a problem if a standby can confirm commits although the DCS does not list it as synchronous.
 
-    Patroni promotes a standby that the DCS lists, which could lack those commits. Two standbys with the same
-    name are reported too.
+    Patroni promotes one of the listed standbys, and that standby could lack the commits that an unlisted one
+    confirmed. A name that two connected standbys share is reported too, if that name can confirm commits.
     """
     if primary.manager is None or not primary.manager.sync_members:
         return
@@ -105,7 +108,7 @@ def _location(primary: ObservedHost) -> Iterator[FactProblem]:
 def _waits_after_promotion(
     standby: ObservedHost, server: ServerFact, hosts: Sequence[ObservedHost]
 ) -> Iterator[FactProblem]:
-    """Yield a problem if a standby's synchronous_standby_names names no other standby.
+    """Yield a problem if, under repmgr, a standby's synchronous_standby_names is set but lists no other standby.
 
     repmgr does not change the setting, so commits would block after this standby is promoted.
     """
@@ -135,8 +138,8 @@ def _logical_slots(
 def _libraries(host: ObservedHost, primary: ObservedHost) -> Iterator[FactProblem]:
     """Yield a problem for each library that a host lacks.
 
-    A library that only functions need is skipped if the primary lacks it too, because a failover would not
-    make that worse.
+    If the primary lacks the library too, a failover would not make things worse, so the library is reported only if
+    it is in shared_preload_libraries.
     """
     preloaded = host.server.settings.get("shared_preload_libraries", "") if host.server else ""
     for library in host.missing_libraries:
@@ -150,8 +153,8 @@ def _client_rules(
     """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
     if not server.hba or server.hba == primary.hba:
         return
-    # Rules for the nodes' own addresses are skipped, because each node may list only the other nodes. Real
-    # login attempts test those rules instead.
+    # Skip the rules for the nodes' own addresses. They may rightly differ, because a node need not list itself.
+    # Outlast tests logins between the nodes by trying them instead.
     between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
     clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
     primary_rules, standby_rules = list(map(_rule_of, primary.hba)), list(map(_rule_of, server.hba))
@@ -171,7 +174,10 @@ def _client_rules(
 def _lapsed_logins(
     primary: ObservedHost, server: ServerFact, hosts: Sequence[ObservedHost]
 ) -> Iterator[FactProblem]:
-    """Find the roles whose open sessions work, but that could not log in again after a failover."""
+    """Yield a problem for each role that has open sessions, but could not log in again after a failover.
+
+    Also report each node whose pooler has an outdated password for such a session's role.
+    """
     with_password = {session.role for session in server.sessions if _needs_password(server, session)}
     reasons = {}
     for session in server.sessions:
@@ -232,7 +238,7 @@ def _entry_ports(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator
 
 
 def _rule_of(fact: HbaFact) -> HbaRule:
-    """Convert an observed rule to an ``HbaRule``. The method is reduced to ``reject`` or ""."""
+    """Convert a pg_hba rule from a running server to an ``HbaRule``, whose method is either ``reject`` or ""."""
     method = "reject" if fact.rejects else ""
     if fact.source == LOCAL_SOCKET:
         return HbaRule("local", fact.databases, fact.users, "", method)
@@ -264,7 +270,7 @@ def _may_cover(rule: HbaRule, clients: HbaFact) -> bool:
 
 
 def _proxy_targets(proxy: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
-    """Yield a problem for each promotable standby that an HAProxy backend to the primary could not reach."""
+    """Yield a problem if an HAProxy backend leads to the primary, but could not reach a standby after its promotion."""
     for target in proxy.proxy_targets:
         primary = next((host for host in hosts if host.is_primary and _leads_to(target, proxy, host)), None)
         if primary is None or primary.server is None:

@@ -51,7 +51,7 @@ class PeerLogin:
 
 @dataclass(slots=True)
 class ManagerAnswer:
-    """The data from a cluster manager that later observations need, but that is not saved as a fact.
+    """The data from a cluster manager that is needed to inspect the host further, but is not saved with the results.
 
     Attributes:
         dynamic: Patroni's dynamic configuration, from the DCS.

@@ -141,7 +141,7 @@ async def observe_permissions(
     """Record the files and commands that a service needs, and whether the service can use them.
 
     Args:
-        server_settings: PostgreSQL's running settings that name files and commands.
+        server_settings: The running PostgreSQL server's settings, for the paths and commands in them.
         dynamic: Patroni's settings in the DCS.
     """
     program = service.fact.program
@@ -221,7 +221,8 @@ def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Questi
         yield _Question("ssh", "ssh", needed_by)
     if not re.search(r"(?i)StrictHostKeyChecking|KnownHostsFile|ssh-keyscan| -F ", code):
         yield _Question("known_hosts", "ssh", needed_by)
-    # Check the remote program locally: the other nodes' copies of the script will run it on this host.
+    # ssh runs this program on another node. Check it on this host instead, because the other nodes have the same
+    # script, and theirs will run the program here.
     if name == "ssh" and (program := remote_program(call)):
         yield _Question("remote", program, needed_by)
 
@@ -255,7 +256,10 @@ async def _ask(host: LiveHost, service: LiveService, questions: list[_Question])
 
 
 def _as_script_user(keepalived: LiveService) -> tuple[LiveService, str]:
-    """Return the keepalived service switched to its script user, and the name of the check for its scripts."""
+    """Return the service as the user that runs keepalived's scripts, and the name of the access check for them.
+
+    The check is "secure" if ``enable_script_security`` is on and the scripts run as root, and otherwise "run".
+    """
     configuration = keepalived.keepalived
     user = configuration.global_settings["script_user"].text
     if user == "root" or not re.fullmatch(r"[a-z_][\w-]*", user):
@@ -284,8 +288,8 @@ def _configured_commands(
         yield from ((command.key, command.text) for command in service.keepalived.commands)
     elif service.fact.program in ("repmgrd", "pgpool"):
         for line in command_lines(service.text):
-            # Skip the *_cmd settings without an absolute path, which Pgpool-II resolves in if_cmd_path or
-            # arping_path.
+            # Skip a *_cmd setting that has no absolute path. Pgpool-II looks for its program in if_cmd_path or
+            # arping_path, not on the PATH.
             if not (line.setting.endswith("_cmd") and not line.text.startswith("/")):
                 yield line.setting, line.text
 
@@ -343,7 +347,7 @@ def _archives(command: str) -> Iterator[_Question]:
 def _logs(service: LiveService, server_settings: Mapping[str, str]) -> Iterator[_Question]:
     """Yield the write check for a service's log.
 
-    A program exits if it cannot open its log. For repmgr, this also affects the promote command.
+    A program exits if it cannot open its log. repmgr's promote command uses the same log, so it would fail too.
     """
     program = service.fact.program
     if program == "postgres" and server_settings.get("logging_collector") == "on":

@@ -30,7 +30,7 @@ _JSON: Final[TypeAdapter[JsonValue]] = TypeAdapter(JsonValue)
 
 @dataclass(frozen=True, slots=True)
 class Variable:
-    """An Ansible value, with the place where it was set.
+    """The value of an Ansible variable, with the file and line that set it.
 
     Attributes:
         lines: The line number of each nested value, by its path relative to this value.

@@ -1,6 +1,6 @@
 """Parses, matches and edits the rules of pg_hba.conf. Source: PostgreSQL's hba.c.
 
-``version`` is PostgreSQL's major version. None stands for the newest.
+In this module, a parameter named ``version`` is PostgreSQL's major version, or None for the newest.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from outlast.plugins._deployment.formats.conf import INCLUDES
 REPLICATION: Final = "replication"
 """The keyword in the database field that stands for a physical replication connection."""
 PASSWORD_METHODS: Final = ("trust", "scram-sha-256", "md5", "password")
-"""The methods that admit a client who has only a password."""
+"""The authentication methods for which a client needs nothing more than a password."""
 TYPES: Final = ("local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc")
 
 _METHOD_OPTIONS: Final = {
@@ -56,7 +56,7 @@ _EMBEDDED: Final = re.compile(
 """Matches a possible rule inside other text: a quoted string, or text up to the end of the line or list item."""
 _KEYWORD: Final = re.compile(r"(all|replication|same(user|role|group)|[+@].*)")
 _REPEATS_MAX: Final = 3
-"""The most quantifiers in a rule's regular expression that Outlast evaluates. More could take too long."""
+"""Outlast evaluates a rule's regular expression only if it has at most this many quantifiers. More could be slow."""
 
 IpAddress = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
@@ -69,7 +69,10 @@ class _Token(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class HbaRule:
-    """A rule of pg_hba.conf. The ``covers`` methods return None if only the running server can decide.
+    """A rule of pg_hba.conf.
+
+    ``covers_login`` and ``covers_address`` return None if only the running server could tell whether the rule
+    applies.
 
     Attributes:
         databases: The database names. Here and in ``users``, a name keeps its quotes only if it would have a
@@ -256,12 +259,15 @@ def _read_rule(fields: list[list[_Token]], version: int | None) -> HbaRule:
 
 
 def embedded_rules(code: str) -> list[HbaRule]:
-    """Return the TCP rules embedded in other text, such as Patroni's lists or a script. Remove comments first."""
+    """Return the pg_hba rules for TCP connections that occur in other text, such as Patroni's YAML or a script.
+
+    The caller must remove comments from ``code`` first.
+    """
     return list(filter(None, map(_embedded_rule, _EMBEDDED.findall(code))))
 
 
 def without_rules(code: str) -> str:
-    """Return a text without its ``embedded_rules``."""
+    """Return the text without the pg_hba rules that ``embedded_rules`` finds in it."""
     return _EMBEDDED.sub(lambda found: "" if _embedded_rule(found[0]) else found[0], code)
 
 
@@ -295,7 +301,7 @@ def _names(tokens: list[_Token], version: int | None) -> list[str]:
 
 
 def _ip(text: str) -> IpAddress | None:
-    """Read an address as getaddrinfo does, which also takes short forms such as 10.1."""
+    """Parse an IP address, or return None. Like getaddrinfo, accept short forms such as 10.1."""
     try:
         if ":" in text:
             return ip_address(text.partition("%")[0])

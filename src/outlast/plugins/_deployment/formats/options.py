@@ -32,7 +32,7 @@ _PLACEHOLDER: Final = re.compile(r"[$%{<`]")
 
 @dataclass(frozen=True, slots=True)
 class OptionStatement:
-    """A place in a text that gives an option a value.
+    """One assignment of a flag or a variable in a text, such as ``--name db1`` or ``ETCD_NAME=db1``.
 
     Attributes:
         key: The option's name as it is written, such as ``--name`` or ``ETCD_NAME``.
@@ -65,7 +65,7 @@ def statements_in(text: str) -> Iterator[OptionStatement]:
 def with_statements(
     text: str, statements: Iterable[OptionStatement], change: Callable[[OptionStatement], str]
 ) -> str:
-    """Return a text in which each of its statements has the value that ``change`` returns."""
+    """Return ``text`` with the value of each of ``statements`` replaced by ``change(statement)``."""
     parts, copied = [], 0
     for statement in statements:
         if (value := change(statement)) != statement.value:
@@ -98,5 +98,5 @@ def without_shell(argv: Sequence[str]) -> list[str]:
 
 
 def has_placeholder(value: str) -> bool:
-    """Return whether a value still has a variable, a specifier of systemd or a template in it."""
+    """Return whether a value has an unexpanded variable, systemd specifier (such as %H) or template placeholder."""
     return _PLACEHOLDER.search(value) is not None

@@ -9,7 +9,7 @@ from outlast.plugins._deployment.formats.settings import FileSetting
 
 
 def kernel_settings(sources: Iterable[Source]) -> dict[str, FileSetting]:
-    """Return the last value of each setting in some files, by its dotted name."""
+    """Return the last value that the files give each setting, by its dotted name, such as ``vm.swappiness``."""
     settings = {}
     for source in sources:
         for number, line in enumerate(source.text.split("\n"), start=1):

@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 
 UNIT_DIRECTORIES: Final = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
 BY_HAND: Final = "/etc/outlast/started-by-hand"
-"""Lists the services that run, but that a reboot does not start."""
+"""The path of a file on a host that lists the services that are running, but that a reboot would not start."""
 STOPPED: Final = "/etc/outlast/stopped"
-"""Lists the services that a reboot starts, but that do not run now."""
+"""The path of a file on a host that lists the services that a reboot would start, but that are not running."""
 CONDITIONS: Final = ("PathExists", "PathIsDirectory", "FileNotEmpty", "DirectoryNotEmpty", "FileIsExecutable")
 _SECTIONS: Final = {
     "Unit": re.compile(
@@ -76,7 +76,7 @@ class Unit:
         return {self.name, *self.related("Alias")}
 
     def all(self, *keys: str) -> list[str]:
-        """Return every value of some directives."""
+        """Return every value of the directives named in ``keys``."""
         return [directive.value for key in keys for directive in self.directives.get(key, ())]
 
     def get(self, key: str, default: str = "") -> str:
@@ -84,7 +84,7 @@ class Unit:
         return [default, *self.all(key)][-1]
 
     def lists_status(self, key: str, status: int | None) -> bool:
-        """Return whether the exit status list ``key`` contains ``status``.
+        """Return whether the directive ``key``, such as ``SuccessExitStatus``, lists the exit status ``status``.
 
         A status of -n means signal n, which appears in the list by its name.
         """
@@ -95,7 +95,7 @@ class Unit:
         return not spellings.isdisjoint(" ".join(self.all(key)).split())
 
     def last(self, *keys: str) -> tuple[str, Directive] | None:
-        """Return whichever of some directives was assigned last, with its key."""
+        """Return the key and the line of the last assignment to any of ``keys``, or None."""
         stated = [(key, lines[-1]) for key, lines in self.directives.items() if key in keys and lines]
         return stated[-1] if stated else None
 
@@ -109,7 +109,7 @@ class Unit:
         return [name.removesuffix(".service") for name in names if name.endswith(".service")]
 
     def seconds(self, *keys: str, default: float) -> float:
-        """Return in seconds the last time span that is assigned to any of the ``keys``. ``infinity`` gives 0."""
+        """Return the last time span that is assigned to any of ``keys``, in seconds. ``infinity`` gives 0."""
         if not (stated := self.last(*keys)):
             return default
         parts = re.findall(r"(\d+(?:\.\d+)?) *([a-z]*)", stated[1].value)
@@ -188,7 +188,7 @@ def _places(name: str) -> list[str]:
 
 
 def is_masked(name: str, paths: Collection[str], read: Callable[[str], str]) -> bool:
-    """Return whether a service's file is empty, or a link to /dev/null."""
+    """Return whether a service is masked: its unit file reads as empty, as a link to /dev/null does."""
     main = next((path for path in _places(name) if path in paths), None)
     return main is not None and not read(main)
 
@@ -281,7 +281,7 @@ def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
 
 
 def listed_units(text: str) -> list[str]:
-    """Return the services in a list such as ``BY_HAND``. As with systemctl, their suffix is optional."""
+    """Return the service names in the text of a list file, such as ``BY_HAND``, without any ``.service`` suffix."""
     return [name.removesuffix(".service") for name in text.split()]
 
 

@@ -1,4 +1,4 @@
-"""Sets one value in YAML or JSON text, and leaves every other character as it is.
+"""Sets values in YAML or JSON text, and leaves every other character as it is.
 
 A round trip through a YAML library would normalise indentation and quotes, so this works from the parser's positions.
 """
@@ -70,7 +70,7 @@ def with_values(text: str, values: Mapping[Path, JsonValue], *, line: int = 1, s
     Args:
         text: One or more YAML documents.
         values: The new values, by path.
-        line: Any line of the document to change.
+        line: A line number that selects the document to change: any line within that document.
         shared: Whether an anchored mapping may be changed, which also changes all its aliases.
 
     Raises:
@@ -87,7 +87,11 @@ def with_switch(text: str, path: Path, *, is_on: bool) -> str:
 
 
 def with_key_moved(text: str, *, line: int, key: str, path: Path, value: JsonValue) -> str:
-    """Return the text with a key's lines, including their comments, moved to ``path``. Raises NotEditableError."""
+    """Return the text with the entry ``key`` moved from line ``line`` to ``path``. Raises NotEditableError.
+
+    The entry's nested lines and comments move with it. If they cannot be moved as text, the entry is removed and
+    ``path`` is set to ``value`` instead.
+    """
     start = sum(len(before) + 1 for before in text.split("\n")[: line - 1])
     name = re.escape(key)
     block = re.compile(rf"( *){name}:.*(?:(?:\n *(?:#.*)?)*\n\1[ -] *[^\s#].*)*").match(text, start)
@@ -158,7 +162,8 @@ def _set(text: str, root: _Node, path: Path, value: JsonValue, *, shared: bool) 
     node, step = root, _indent_step(text)
     for depth, key in enumerate(path):
         rest = path[depth + 1 :]
-        # Edit the inherited section, because adding the key here would hide all of that section's entries.
+        # If this key is inherited through "<<", edit the mapping that it comes from. Adding the key here would
+        # override the inherited value, with all of its other entries.
         if rest and key not in node.entries:
             node = next(_inherited(node, key), node)
         if node.is_aliased and not shared:
@@ -205,7 +210,8 @@ def _replaced(text: str, parent: _Node, entry: tuple[_Node, _Node], value: JsonV
         end = _line_end(text, colon)
         return text[:end] + _block(value, _column(text, key.start) + step, step) + text[end:]
     quote = old.style or ('"' if key.style == '"' and parent.is_flow else "")
-    # Keep the value a string, because the program that reads the file may require one.
+    # The old value was quoted, so write a number as a string too. The program that reads the file may require a
+    # string.
     if old.style and isinstance(value, int | float):
         value = json.dumps(value)
     return text[: old.start] + _inline(value, quote) + text[old.end :]
@@ -226,14 +232,14 @@ def _added(text: str, parent: _Node, key: str | int, value: JsonValue, step: int
     if isinstance(key, int):
         end, dash = _entry_end(text, parent), text.rindex("-", 0, entries[0][0].start)
         return f"{text[:end]}\n{' ' * _column(text, dash)}- {_inline(value)}{text[end:]}"
-    # A plain value goes beside the other plain values, not below a long nested section.
+    # Unless the new value is a mapping, put it after the last scalar entry, not below a long nested section.
     scalars = [entry for _, entry in entries if not entry.is_collection and not isinstance(value, dict)]
     end = _entry_end(text, scalars[-1] if scalars else parent)
     return text[:end] + _block({key: value}, _column(text, entries[0][0].start), step) + text[end:]
 
 
 def _entry_end(text: str, node: _Node) -> int:
-    """Return the offset of the end of a value's last line, before the line break that a block scalar includes."""
+    """Return the offset at which a value's last line ends, not counting a block scalar's trailing line breaks."""
     return _line_end(text, len(text[: node.end].rstrip()))
 
 

@@ -15,7 +15,7 @@ _ESCAPE: Final = re.compile(r"\\(?:\n[ \t]*|(.))")
 
 
 def read_properties(source: Source) -> dict[str, FileSetting]:
-    """Return the last line of each key. Keys are case-sensitive, and a ``#`` after a value is part of it."""
+    """Return each key's last assignment. Keys are case-sensitive, and a ``#`` after a value is part of the value."""
     properties: dict[str, FileSetting] = {}
     line, counted = 1, 0
     for match in _PROPERTY.finditer(source.text):

@@ -25,7 +25,10 @@ _PORTABLE_METHODS: Final = (*_PASSWORD_METHODS, "cert")
 
 
 class _Unread(Enum):
-    """The kinds of line that are not rules. ``read_hba`` records in ``is_certain`` whether an include was read."""
+    """The kinds of pg_hba line that cannot be parsed as a rule: a line with a template placeholder, and an include.
+
+    For an include, the line's ``FileSetting.is_certain`` says whether the included file was read.
+    """
 
     TEMPLATE = auto()
     INCLUDE = auto()
@@ -68,9 +71,10 @@ def parse_hba(lines: Sequence[FileSetting], version: int | None) -> HbaList:
 
 @lru_cache(maxsize=8192)
 def _meanings(item: str, version: int | None) -> tuple[HbaRule | _Unread | str, ...]:
-    """Return for each line of an item its rule, an ``_Unread`` marker, or the reason why PostgreSQL rejects it.
+    """Parse pg_hba text: one line of pg_hba.conf, or one item of Patroni's YAML list, which may hold several lines.
 
-    A YAML list item may hold several lines.
+    Return one result for each line. It is the rule, an ``_Unread`` value for a placeholder or an include, or a
+    string that says why PostgreSQL rejects the line.
     """
     meanings: list[HbaRule | _Unread | str] = []
     for _, line in hba_lines(item):
@@ -92,7 +96,7 @@ def refusal(
     Args:
         login: The database, or ``replication``, and the user. An unknown name is "".
         host: The client, as ``AddressBook.machine`` returns it, or "" for the Unix socket.
-        peers: The hosts of all nodes. They help to choose the line.
+        peers: The hosts of all nodes. A rule that matches none of them is preferred as the line to report.
     """
     hba = parse_hba(node.hba, node.version)
     if not hba.rules or not hba.is_complete:
@@ -108,7 +112,8 @@ def refusal(
             if placed.rule.kind in ("host", "local"):
                 break
     neighbours = _neighbours(hba.rules, login, host)
-    # Prefer a rule that matches none of the nodes, because it was most likely meant for this client.
+    # Among the similar rules, prefer to report one that matches none of the nodes. It was most likely meant for this
+    # client, and has the wrong address.
     idle = (
         placed
         for placed in neighbours
@@ -127,7 +132,8 @@ def refusal(
 def remote_refusal(node: DatabaseNode, login: tuple[str, str]) -> FileSetting | None:
     """If a node certainly refuses a login from every other host, return the line to report.
 
-    The rules that initdb writes before Patroni's ``bootstrap.pg_hba`` admit only the node's own host.
+    initdb's default rules, which precede those in Patroni's ``bootstrap.pg_hba``, can be ignored here, because they
+    admit only the node's own host.
     """
     hba = parse_hba(node.hba, node.version)
     if not hba.rules or not hba.is_complete:

@@ -55,8 +55,8 @@ class ServiceCommand:
     def _runs_program(self) -> bool:
         """Return whether the unit runs the program directly.
 
-        That is not so for a command such as ``docker run``, whose own options pass further variables and
-        files.
+        It does not with a wrapper such as ``docker run``, whose own options can give the program further variables
+        and files.
         """
         before = [word.rpartition("/")[2] for word in self.argv]
         if self._program not in before:

@@ -67,9 +67,9 @@ class ClusterEndpoints:
     def is_named_in(self, sections: Sequence[Section]) -> bool:
         """Return whether a proxy with these sections serves the cluster.
 
-        That is so if a backend lists one of the cluster's hosts and does not belong to another cluster. On a
-        host that clusters share, a server with exactly a node's ports counts even in another cluster's
-        backend.
+        That is so if a backend lists one of the cluster's hosts and does not belong to another cluster. Two clusters
+        may also share a host. A server on that host then counts even in the other cluster's backend, if it has the
+        ports of this cluster's node and not those of the other cluster's node.
         """
         if any(
             self.has_host(server)
@@ -126,7 +126,8 @@ class ClusterEndpoints:
     def has_exactly(self, backend: Section, server: Server) -> bool:
         """Return whether a server has a node's host and ports.
 
-        For a pooler, only the health check's port is compared.
+        If the server is a connection pooler, its port need not be the node's. It is enough that its health check
+        goes to the node's REST API port.
         """
         check_port = backend.check_port(server)
         for node in self.nodes:
@@ -140,7 +141,11 @@ class ClusterEndpoints:
         return False
 
     def _is_staged(self, own: Sequence[Server], strangers: Sequence[Server]) -> bool:
-        """Return whether this cluster's servers are all disabled in a backend, ready to replace another cluster."""
+        """Return whether a backend still serves another cluster, and lists this one only for a future migration.
+
+        In that case, this cluster's servers (``own``) are all disabled, and at least as many of the other servers
+        (``strangers``) are enabled.
+        """
         live = [server for server in strangers if server.is_enabled]
         if not own or len(live) < len(own) or any(server.is_enabled for server in own):
             return False
@@ -149,8 +154,9 @@ class ClusterEndpoints:
     def _is_foreign(self, backend: Section, others: Sequence[Section]) -> bool:
         """Return whether a backend belongs to another cluster.
 
-        Even without the other cluster's files, that is assumed if at least half of the servers are foreign
-        and another backend for the same role has more of this cluster's nodes.
+        The other cluster's files may be missing. A backend is therefore also assumed to belong to another cluster if
+        at least half of its servers are not this cluster's nodes, and another backend with the same role lists more
+        of this cluster's nodes.
         """
         strangers = self.strangers(backend)
         own = [server for server in backend.servers if server not in strangers]

@@ -33,7 +33,7 @@ _DEFAULTS: Final = {
     "wal_retrieve_retry_interval": "5s",
     "wal_sender_timeout": "60s",
 }
-"""PostgreSQL's defaults from version 10 on, for the parameters that rules ask about."""
+"""PostgreSQL's defaults from version 10 on, for the parameters that the review's rules read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class ServerParameters:
     return None if PostgreSQL would reject the value.
 
     Attributes:
-        has_patroni: Whether Patroni overrides the values with which replication cannot work.
+        has_patroni: Whether Patroni manages the server. Patroni overrides values that would break replication.
         manager_sets_sync: Whether the manager writes synchronous_standby_names.
     """
 
@@ -67,7 +67,7 @@ class ServerParameters:
         return _DEFAULTS.get(name, "") if value is None else str(value).strip()
 
     def boolean(self, name: str) -> bool | None:
-        """Return a boolean."""
+        """Return a parameter's value as a boolean, or None if it is not a valid one."""
         return as_boolean(self.string(name))
 
     def choice(self, name: str) -> str:
@@ -75,7 +75,7 @@ class ServerParameters:
         return {True: "on", False: "off", None: self.string(name).lower()}[self.boolean(name)]
 
     def number(self, name: str) -> float | None:
-        """Return an integer parameter in its own unit."""
+        """Return a numeric parameter in the unit that PostgreSQL defines for it, such as milliseconds or megabytes."""
         return as_number(self.string(name), _unit_of(name))
 
     def seconds(self, name: str) -> float | None:

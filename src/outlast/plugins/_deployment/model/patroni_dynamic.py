@@ -23,7 +23,7 @@ from outlast.plugins._deployment.patroni_releases import (
 from outlast.plugins._deployment.releases import is_older
 
 DEFAULT_TIMING: Final = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
-"""Patroni's defaults in seconds, which are also Outlast's ``default`` profile."""
+"""Patroni's default timeouts in seconds. Outlast's timing profile named ``default`` has the same values."""
 _LEAST_TIMING: Final = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
 SHARED_PARAMETERS: Final[Mapping[str, object]] = {
@@ -45,7 +45,7 @@ SHARED_PARAMETERS: Final[Mapping[str, object]] = {
 The two wal_keep settings have no default here, because Patroni derives each from the other.
 """
 DERIVED_PARAMETERS: Final = ("listen_addresses", "port", "cluster_name")
-"""Patroni computes these from ``listen`` and ``scope``."""
+"""The PostgreSQL parameters that Patroni computes from its own settings ``listen`` and ``scope``."""
 LEAST_PARAMETERS: Final = {
     "max_connections": 25,
     "max_wal_senders": 3,
@@ -105,7 +105,7 @@ class PatroniDynamicConfig:
 
     @classmethod
     def of(cls, document: Mapping[str, Any], version: str = "") -> PatroniDynamicConfig:
-        """Return the configuration that a running Patroni reports."""
+        """Build the configuration from the JSON document that a running Patroni reports."""
         return cls(settings_of(dict(document), FileSetting("patronictl", ""), {}), version)
 
     @property
@@ -125,7 +125,7 @@ class PatroniDynamicConfig:
 
     @property
     def invalid_timeouts(self) -> list[FileSetting]:
-        """The timeouts that are not plain numbers. With any of them, Patroni does not apply the configuration."""
+        """The timeouts that are not plain numbers. If there is even one, Patroni does not apply the configuration."""
         stated = [self.settings[key] for key in DEFAULT_TIMING if key in self.settings.entries]
         return [setting for setting in stated if _seconds(setting.value) is None]
 
@@ -168,7 +168,7 @@ class PatroniDynamicConfig:
 
     @property
     def is_synchronous(self) -> bool:
-        """Whether Patroni manages synchronous replication, of either kind."""
+        """Whether Patroni manages synchronous replication, with or without quorum commit."""
         return self.is_quorum or (self._is_on("synchronous_mode") and not self.is_standby_cluster)
 
     @property

@@ -1,1 +1,1 @@
-"""Finds the clusters that Kubernetes operators run in the user's manifests, and reads them into one model."""
+"""Finds the PostgreSQL clusters in the user's Kubernetes manifests, and reads them into one model for all operators."""

@@ -16,7 +16,7 @@ def differing(
 ) -> Iterator[Problem]:
     """Yield a problem for each setting that differs from the most common value.
 
-    The placeholder ``{other}`` is set to a file that has the most common value.
+    In the rule's message, the placeholder ``{other}`` becomes the name of a file that has the most common value.
 
     Args:
         adopts: Whether to offer a fix that sets the most common value, if a majority has it.
@@ -34,7 +34,10 @@ def differing(
 
 
 def repeated(settings: Iterable[FileSetting]) -> Iterator[Problem]:
-    """Yield a problem for each setting that repeats an earlier value. ``{other}`` is the earlier setting's location."""
+    """Yield a problem for each setting that has the same value as an earlier one.
+
+    In the rule's message, the placeholder ``{other}`` becomes the earlier setting's file and line.
+    """
     seen: dict[str, FileSetting] = {}
     for setting in settings:
         is_literal = re.fullmatch(r"[\w.:-]+", setting.text)
@@ -43,14 +46,15 @@ def repeated(settings: Iterable[FileSetting]) -> Iterator[Problem]:
 
 
 def closest(word: str, known: Iterable[str]) -> str:
-    """Return the name of which a word is probably a misspelling, or ""."""
+    """Return the name in ``known`` that was probably meant by the misspelt ``word``, or ""."""
     return "".join(get_close_matches(word.lower().replace("-", "_"), list(known), n=1, cutoff=0.82))
 
 
 def misspelt(settings: FileSettings, known: Sequence[str], *, is_certain: bool = True) -> Iterator[Problem]:
-    """Yield a problem for each key that is at most two letters away from a known key that is not set.
+    """Yield a problem for each unknown key that looks like a misspelling of a known key, unless that key is set too.
 
-    The placeholder ``{right}`` is set to the known key.
+    The two keys may differ by at most two letters. In the rule's message, the placeholder ``{right}`` becomes the
+    known key.
     """
     names = {name.lower().replace("-", "_"): name for name in known}
     for key, setting in settings.entries.items():

@@ -6,7 +6,7 @@ A rule is written once, as the decorator of its check::
     def check_mode(deployment: Deployment) -> Iterator[Problem]:
         ...
 
-A rule that concerns several programs is a constant, which decorates one check for each of them.
+If a rule concerns several programs, assign it to a constant, and decorate each program's check with that constant.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ class Problem:
         fix: The edit of the setting's file that removes the problem, if there is a mechanical one.
         is_certain: False if something outside the files could resolve the problem. An error then becomes a
             warning.
-        unless_reported: Settings whose findings take precedence. This problem is dropped if another rule
-            reports the line of one of these settings.
+        unless_reported: Other settings. If another problem is reported on the line of one of them, this problem is
+            dropped.
     """
 
     at: FileSetting
@@ -48,11 +48,12 @@ class RuleExample:
         cluster: The correctly configured cluster into which the test puts the lines; see
             ``tests/support/sound_clusters.py``.
         files: A pattern for the files that get the lines. If no file matches, the test creates that file.
-        replaces: The text that the lines replace. By default, they replace ``good`` if the files contain it,
-            and are appended otherwise.
-        given: Changes to make first in both cases, each as a file pattern, an old text and its replacement.
+        replaces: The text in those files that ``bad`` or ``good`` is put in place of. By default, that is the text
+            of ``good`` if the files contain it. Otherwise the lines are appended.
+        given: Edits that the test makes before it adds either ``bad`` or ``good``. Each is a file pattern, an old
+            text and its replacement.
         has_escapes: Whether ``bad`` uses Python escapes, such as ``\\r``, for invisible bytes.
-        rto_s: The RTO with which both cases are reviewed.
+        rto_s: The recovery time objective with which the test reviews both ``bad`` and ``good``.
     """
 
     cluster: str
@@ -72,22 +73,25 @@ class ReviewRule:
     Attributes:
         name: The rule's identifier. It must never change, because users refer to it in ignore comments.
         title: What is wrong, in general terms, for the list of rules.
-        severity: An error breaks start-up, failover, replication, routing or the stated durability.
-        summary: What the file contains. It names the setting.
-        consequence: Why that matters.
+        severity: "error" means that the mistake breaks start-up, failover, replication, routing or the durability
+            that the configuration promises.
+        summary: A message that says what is wrong in the user's file, and names the setting.
+        consequence: Why the mistake matters.
         correction: What to change.
         cost: What the correction gives up, or "" if nothing.
         usual_words: Default values for the placeholders in the texts. They are used in the manual, and
             wherever a problem supplies no value.
         source: The part of the program's source or manual, or the command, that confirms the rule.
         example: A bad and a good example. It is None only for a rule about running hosts.
-        rollout: How the correction takes effect. None chooses the usual steps for the setting's file.
+        rollout: The instructions for putting the correction into effect. None selects the usual instructions for the
+            kind of file that holds the setting.
         needs_restart: Whether PostgreSQL must restart for the correction.
-        compares_files: Whether a violation is an error only among files that are known to belong to one
-            cluster.
+        compares_files: Whether the rule compares several files. If so, an error becomes a warning unless the
+            reported file certainly belongs to the cluster.
         is_trade_off: Whether many well-run clusters choose this setting. A report then gives the finding one
             line, at the end.
-        hides_others: Whether the other findings in the same file would mislead, and are dropped.
+        hides_others: Whether a violation makes the other findings in the same file misleading, so that they are
+            dropped.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Decides which of a collected host's services a lab starts at first, and which also start after a reboot."""
+"""Decides which services of a user's host a lab starts initially, and which it starts again after a reboot."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ class Startup:
     Attributes:
         enabled: The names of the units that start at boot.
         stopped: The names of the enabled units that were not running.
-        by_hand: The names of the units that were running without being enabled. An enabled unit may still start them.
+        by_hand: The names of the units that were running without being enabled. Some of them may start at boot
+            anyway, because an enabled unit depends on them.
         units: Generated unit files, by path, for a PostgreSQL server that was started without a unit.
     """
 
@@ -62,7 +63,8 @@ def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
         unit.program == "patroni" and unit.is_enabled and unit.state in ("stopped", "failed")
         for unit in host.facts.units
     ):
-        # Patroni started this server and then died. In a lab, only Patroni can create the server.
+        # Patroni started this server and then died. Do not give the server a unit of its own, because in a lab only
+        # Patroni can create its data directory.
         return False
     return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)
 

@@ -1,4 +1,4 @@
-"""Starts, finds and reaps the processes of a sealed host."""
+"""Starts, finds and reaps the processes inside a lab host's sandbox."""
 
 from __future__ import annotations
 
@@ -18,17 +18,18 @@ from outlast.hosts.agent import syscalls
 SSH_USER: Final = "outlast-ssh"
 """The user that sshd runs as.
 
-sshd cannot switch users in the sandbox, so it sees an /etc/passwd in which every name has this user's ID.
+sshd cannot switch users in the sandbox. It is therefore given its own /etc/passwd, in which every user has the UID
+of this user.
 """
 _MARK: Final = 10
-"""The number of RLIMIT_LOCKS, the resource limit that tags each process with the number of its unit.
+"""The value of RLIMIT_LOCKS. Each process has this resource limit set to a number that identifies its systemd unit.
 
 Linux ignores this limit, and children inherit it, so it groups a unit's processes as a cgroup would.
 """
 _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
 """Programs that are started as postgres instead of root.
 
-They would drop root privileges by themselves, and notice that setuid has no effect in the sandbox.
+If started as root, they would call setuid themselves, and then notice that it has no effect in the sandbox.
 """
 _exits: dict[int, asyncio.Future[int]] = {}
 
@@ -39,7 +40,7 @@ class Launch:
 
     Attributes:
         streams: The file descriptors for stdin, stdout and stderr.
-        mark: The number of the unit that the program belongs to, or 0.
+        mark: The number that identifies the program's systemd unit, or 0 if it has none. Child processes inherit it.
     """
 
     streams: Sequence[int]
@@ -108,7 +109,7 @@ def reap() -> None:
 
 
 def mark_of(pid: int) -> int:
-    """Return the number of a process's unit, or 0."""
+    """Return the number that identifies a process's systemd unit, or 0 if it has none or has exited."""
     try:
         return max(0, resource.prlimit(pid, _MARK)[0])
     except OSError:

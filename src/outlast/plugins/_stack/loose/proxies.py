@@ -1,4 +1,4 @@
-"""Assigns to hosts the files of HAProxy, PgBouncer, Pgpool-II, keepalived and vip-manager."""
+"""Decides which lab host gets each configuration file of HAProxy, PgBouncer, Pgpool-II, keepalived and vip-manager."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ _KEEPALIVED: Final = "/etc/keepalived/keepalived.conf"
 
 
 def backends(site: LooseSite) -> list[list[str]]:
-    """Return the list of database hosts of each proxy backend, the longest list first."""
+    """Return one list of database hosts for each HAProxy backend and each Pgpool-II file, the longest list first."""
     lists = [remote(server.database_host for server in servers) for servers in server_lists(site)]
     lists += [remote(backend.host for backend in file.pgpool.backends) for file in site.of("pgpool")]
     return sorted(lists, key=len, reverse=True)
 
 
 def learn_addresses(site: LooseSite) -> None:
-    """Record the virtual addresses, and the names that HAProxy gives to addresses."""
+    """Record the virtual IP addresses, and treat the name on each HAProxy ``server`` line as a name for its address."""
     mark_parts(site)
     for server in (server for servers in server_lists(site) for server in servers):
         if ADDRESS.fullmatch(server.host) and remote([server.host]) and "." not in server.name:
@@ -116,7 +116,7 @@ def _spread(
     """Assign each of a program's files to a host, and enable the program there.
 
     Args:
-        site: The stack that is being built.
+        site: The lab's hosts so far, and the user's files that are being assigned to them.
         program: The program's name.
         path: The default path of the program's configuration file.
         likely: The hosts to use for files that do not identify their host.
@@ -212,8 +212,8 @@ def _place_keepalived(site: LooseSite) -> None:
 def _pooler_hosts(site: LooseSite) -> list[StackHost]:
     """Return the hosts that must run PgBouncer, or [] if the files do not show that.
 
-    These are the hosts on which HAProxy expects PgBouncer, or else the hosts of the service that PgBouncer connects to
-    over loopback.
+    These are the hosts to which HAProxy connects on PgBouncer's port. Failing that, if PgBouncer connects only to
+    its own host, it must run beside what it connects to: HAProxy or the database nodes.
     """
     for file in site.of("pgbouncer"):
         pooler = pgbouncer_in(file.source)
@@ -261,7 +261,8 @@ def _with_line(file: LooseFile, line: str) -> LooseFile:
 def _supply_auth_files(site: LooseSite) -> None:
     """Add an ``auth_file`` to PgBouncer's files if none of them has an ``auth_*`` setting.
 
-    Such files must have been stripped of their login settings, because PgBouncer would admit nobody.
+    Without any such setting, PgBouncer would admit nobody, so the login settings must have been removed from the
+    files.
     """
     for pooler in (pgbouncer_in(file.source) for file in site.of("pgbouncer")):
         if not pooler.is_complete or any(name.startswith("auth_") for name in pooler.settings.entries):

@@ -1,4 +1,4 @@
-"""Saves a stack as a directory of hosts."""
+"""Saves a lab's hosts and their configuration files in a directory that has one subdirectory for each host."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from outlast.plugins._stack.directory import read_file
 from outlast.sdk import ConfigError
 
 DIFFERENCES: Final = "differences.jsonl"
-"""The file beside ``hosts`` that records the lab differences.
+"""The name of the saved file that lists how the lab differs from the user's configuration.
 
-Without it, the lab's guesses would look like the user's own configuration once they are saved.
+Without this list, what the lab guessed would look like the user's own configuration in the saved directory.
 """
 
 
 def save(stack: Stack, directory: str) -> None:
-    """Save a stack as a new directory of hosts. Raises ConfigError.
+    """Save the hosts' files in a new directory, with one subdirectory for each host. Raises ConfigError.
 
     Only the owner can read the directory, because it holds passwords.
     """
@@ -53,7 +53,10 @@ def save(stack: Stack, directory: str) -> None:
 
 
 def read_saved_differences(stack: Stack) -> None:
-    """Add the differences that were saved with a directory of hosts. Raises ConfigError."""
+    """Load the saved list of differences between the lab and the user's files into `stack`. Raises ConfigError.
+
+    The list is in the directory ``stack.origin`` if ``save`` wrote that directory.
+    """
     path = Path(stack.origin, DIFFERENCES)
     file = read_file(stack, path, path.parent) if path.exists() else None
     for number, line in enumerate(file.text.splitlines() if file else (), start=1):

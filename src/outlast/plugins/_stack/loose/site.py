@@ -1,4 +1,7 @@
-"""Tracks the hosts that loose configuration files name, their addresses, and which file belongs to which host."""
+"""Works out a lab's hosts from configuration files that the user did not arrange by host.
+
+It tracks the hosts that the files name, their addresses, and which file belongs to which host.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ from outlast.plugins.postgres.importers._topology import WILDCARDS, in_other_dom
 HOSTS_MAX: Final = 32
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"
 _CANDIDATES_MAX: Final = 1000
-"""How many addresses are considered when a free one is chosen. Each may be compared with every pg_hba rule."""
+"""The most addresses to consider when choosing a free one. Comparing each with every pg_hba rule is slow."""
 _NAME: Final = re.compile(r"(?![xX\d]+\.[xX\d.]+$)[A-Za-z0-9][\w.-]{0,252}", re.ASCII)
 
 
@@ -58,7 +61,7 @@ def swapped(text: str, names: dict[str, str]) -> str:
 
 
 class LooseSite:
-    """A stack under construction, while its files are being assigned to hosts.
+    """The hosts of a future lab, and the user's configuration files that are being assigned to those hosts.
 
     Attributes:
         nodes: The hosts that run PostgreSQL.
@@ -68,7 +71,7 @@ class LooseSite:
         started: A tuple (program, host, configuration file, path on the host) for each enabled program.
         subnet: The subnet from which to take free addresses, if the files determine one.
         top: The directory that holds all files.
-        placed: The original paths of the files that have been used.
+        placed: The original paths of the user's files that have been assigned to a host.
     """
 
     def __init__(self, stack: Stack, files: list[LooseFile]) -> None:
@@ -98,11 +101,18 @@ class LooseSite:
         return [file for kind in kinds for file in self.files if file.kind == kind]
 
     def note(self, file: LooseFile, yours: str, lab: str, *, decisive: bool = False) -> None:
-        """Record a lab difference about a file. `decisive` marks a guess that could change a drill's outcome."""
+        """Record that the lab differs from one of the user's files.
+
+        Args:
+            file: The file in question.
+            yours: What the file says, or lacks.
+            lab: What the lab does instead.
+            decisive: Whether the difference could change a drill's outcome.
+        """
         self.stack.differ(file.file.origin, yours, lab, decisive=decisive)
 
     def find(self, name: str) -> StackHost | None:
-        """Return the host that has a name or an address."""
+        """Return the host whose name or IP address is `name`, or None."""
         address = self._address(name)
         return next(
             (
@@ -121,9 +131,9 @@ class LooseSite:
         return known[alike[0]] if alike and not any(in_other_domains(other, name) for other in alike) else ""
 
     def host(self, file: LooseFile, name: str, label: str = "", *, is_node: bool = False) -> StackHost:
-        """Return the host with a name or address from `file`, and add it if it is new.
+        """Return the host whose name or IP address is `name`, and add the host if it is new.
 
-        If `name` is an IP address, a new host is named after `label`.
+        `file` is the file that mentions `name`. If `name` is an IP address, a new host is named after `label`.
         """
         is_address = ADDRESS.fullmatch(name)
         if not is_address and not _NAME.fullmatch(name):
@@ -169,7 +179,7 @@ class LooseSite:
     def add_node(self, file: LooseFile, names: Sequence[str], label: str) -> StackHost:
         """Add the host of the database node that `file` configures.
 
-        `names` are the host's names and addresses in it.
+        `names` are the names and addresses that the file gives for the node's own host.
         """
         addresses = [name for name in names if ADDRESS.fullmatch(name)]
         if addresses:
@@ -180,7 +190,7 @@ class LooseSite:
             )
         if not names:
             raise file.refusal("this node has no address of its own; the lab needs one host for each node")
-        # The node's own file overrides the address that a proxy gives this name.
+        # A proxy's file may have given the name `label` another address. The node's own file takes precedence.
         if addresses and label in self.stated:
             self.stated[label] = addresses[0]
         host = self.host(file, names[0], label, is_node=True)
@@ -195,8 +205,10 @@ class LooseSite:
     def add_other_nodes(self, file: LooseFile, *listings: Sequence[str]) -> list[tuple[StackHost, str]]:
         """Add the database nodes for which the user gave no file. Return each new host with its name or address.
 
-        `listings` are candidate lists of all nodes, the most reliable first. The first list that has several entries
-        and includes every known node is used.
+        Each of `listings` is a list of host names or addresses that may be the full set of nodes, the most reliable
+        list first. The first list that has several entries and includes every known node is used. If none does and
+        only one node is known, the other addresses that pg_hba admits for replication are used, or else two nodes
+        are made up.
         """
         first = self.nodes[0]
         complete = (
@@ -241,7 +253,8 @@ class LooseSite:
     def free_address(self, *, is_node: bool = False) -> str:
         """Return an IP address that no file uses.
 
-        An address that pg_hba admits is preferred: for replication if `is_node` is set, and for clients.
+        If `is_node` is set, prefer an address from which pg_hba admits replication. After that, prefer one from
+        which pg_hba admits ordinary clients.
         """
         near = [*(host.address for host in self.stack.hosts), *self._written, "192.0.2.0"][0]
         networks = [IPv4Network(f"{near}/24", strict=False)]
@@ -283,7 +296,10 @@ class LooseSite:
         }
 
     def owners(self, file: LooseFile) -> list[StackHost]:
-        """Return a list of the one host that a file's path names, as ``db1/haproxy.cfg`` does, or else []."""
+        """Return the host that a file's path points to, as a list of one. For ``db1/haproxy.cfg``, that is db1.
+
+        Return [] if the path points to no host, or to several.
+        """
         words = {word for word in self._words(file) if not word.isdecimal()} - {
             file.kind,
             "patroni",
@@ -303,7 +319,8 @@ class LooseSite:
     ) -> LooseFile | None:
         """Return the file whose path best matches a host, or None if `files` is empty.
 
-        `beside` is a related file. Candidates whose paths share words with its path are preferred.
+        `beside` is a related file, such as the configuration for which a unit is being picked. Files whose paths
+        share words with the path of `beside` are preferred.
         """
         words = self._words_for(host) | (self._words(beside) if beside else set())
         scores = {

@@ -1,4 +1,4 @@
-"""Reviews one Kubernetes operator cluster from manifests in memory, such as a patched manifest."""
+"""Reviews one operator-managed cluster from Kubernetes manifests that are held in memory, for example after a patch."""
 
 from __future__ import annotations
 

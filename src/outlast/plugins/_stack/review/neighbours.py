@@ -44,7 +44,10 @@ def _is_citus(cluster: UserCluster) -> bool:
 
 
 def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
-    """Return whether two clusters are alternative versions of one: same directory, same DCS and same key in the DCS."""
+    """Return whether two clusters are really two versions of the same cluster's configuration.
+
+    That is assumed if a member of each has its file in the same directory, and they use the same DCS and DCS key.
+    """
     return any(
         own.directory == foreign.directory and own.key == foreign.key and own.stores & foreign.stores
         for own, foreign in product(cluster.members, other.members)
@@ -52,9 +55,9 @@ def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
 
 
 def _contested_files(cluster: UserCluster, variant: UserCluster) -> set[str]:
-    """Return the files that may belong to `variant` instead of `cluster`.
+    """Return the files of `variant`, another version of the same cluster, since they may not apply to `cluster`.
 
-    There are none if the members of `cluster` clearly form a complete set of nodes.
+    Return no files if the members of `cluster` are certainly distinct nodes, rather than versions of one node.
     """
     if variant.loose is None or is_certain_group(cluster.members):
         return set()

@@ -48,10 +48,10 @@ class _StatedKey(NamedTuple):
 
 
 def leave_out_newer_settings(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Remove the settings that a program lacks from the lab's copies of its files, and yield a difference for each.
+    """Remove the settings that the lab's version of a program does not know from the lab's copies of its files.
 
-    A setting counts as supported if its name occurs in the binary at `program`, so no list of settings is needed.
-    `label` is the name and version of that program, for messages.
+    Yield a ``LabDifference`` for each removed setting. A setting counts as known if its name occurs in the binary at
+    `program`, so no list of settings is needed. `label` is the name and version of that program, for messages.
     """
     if service.program not in _HARMLESS or service.config not in service.host.files:
         return
@@ -73,10 +73,11 @@ def leave_out_newer_settings(service: HostService, program: Path, label: str) ->
 
 
 def ignored_lag_limit(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Yield a difference if a file sets ``delay_threshold_by_time``, which Pgpool-II before 4.4 silently ignores.
+    """Report it if the user sets ``delay_threshold_by_time``, but the lab's Pgpool-II is too old to know it.
 
-    This check is for when the user's version is unknown. Other unknown settings are not reported then, because they may
-    be obsolete or misspelt instead of newer.
+    Pgpool-II before 4.4 silently ignores the setting. This check is used when the user's own version is unknown.
+    Other settings that the lab's version does not know are not reported then, because they may be obsolete or
+    misspelt instead of newer.
     """
     if service.config not in service.host.files:
         return
@@ -100,7 +101,10 @@ def _text(service: HostService, path: str) -> str:
 
 
 def _conf_keys(service: HostService) -> Iterator[_StatedKey]:
-    """Yield the settings in the files of Pgpool-II or repmgr, without Pgpool-II's trailing server numbers."""
+    """Yield the settings in the files of Pgpool-II or repmgr.
+
+    For Pgpool-II, a server number is removed from the name, so ``backend_port0`` becomes ``backend_port``.
+    """
     kind = "pgpool" if service.program == "pgpool" else "repmgr"
     for path, line in lines_with_includes(service.config, service.host.files, partial(_text, service), kind):
         if line.value is not None and line.name not in INCLUDES:

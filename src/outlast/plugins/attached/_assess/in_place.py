@@ -44,7 +44,7 @@ _SAFE: Final = (
     *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
     *("process_kill", "process_pause", "service_stop", "switchover"),
 )
-"""The faults and actions that may run in place. Any other fault is excluded, even if the user has a hook for it."""
+"""The faults and actions that may run on the user's own cluster. Others are excluded, even if a hook provides them."""
 _KEY_RULE: Final = "patroni-overwrites-leader-key"
 _BRIEF_CHECK_S: Final = 10.0
 _NO_REJOIN: Final = (
@@ -60,7 +60,10 @@ _NOT_TRIED: Final = "Outlast never changes your cluster's configuration, so it h
 
 @contextlib.asynccontextmanager
 async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIterator[InPlace]:
-    """Yield the place for an attached cluster, and lock other commands out of the cluster. Raises OutlastError."""
+    """Yield the object that runs an assessment's drills on the attached cluster `name`. Raises OutlastError.
+
+    Other commands are locked out of the cluster until the with block ends.
+    """
     cluster = _attached_cluster(name)
     place_type: type[InPlace] = resolve_name(cluster._in_place_type)
     stored = earlier.earlier_assessments(cluster.attached)
@@ -69,7 +72,8 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
         if not request.dry_run:
             try:
                 await _usable_primary(cluster, request, _BRIEF_CHECK_S, {})
-            except PlaceUnusableError as error:  # nothing has started, so this is a refusal
+            # No drill has started yet, so report that the command cannot run, not that an assessment was cut short.
+            except PlaceUnusableError as error:
                 raise UnavailableError(error.message, hint=error.hint) from error
         elif trouble := await unit_trouble(cluster.attached):
             request.progress(f"the list has no failures of a service that is down: {trouble}")
@@ -113,7 +117,8 @@ class InPlace(AttachedPlace):
 
     Args:
         done: The runs that a resumed assessment has already made, by the name of their failure.
-        before: The directory of the last assessment of a different configuration, and its results.
+        before: The directory and the results of the last assessment from before the configuration changed. The
+            report compares with them.
     """
 
     def __init__(
@@ -129,17 +134,23 @@ class InPlace(AttachedPlace):
         self.deployment = deployment
         self._done = dict(done)
         self._before = before
-        self._health_timeout_s = HEALTH_TIMEOUT_S  # shortened after a run that already waited for recovery
+        # How long to wait for the cluster to become healthy. This is shortened after a run that has already waited
+        # for recovery.
+        self._health_timeout_s = HEALTH_TIMEOUT_S
         self._left_down: set[str] = set()
         self._repmgr = repmgr_services(self.subject.spec, self.names)
 
     @classmethod
     async def read(cls, cluster: AttachedCluster, request: PlaceRequest) -> RunningDeployment:
-        """Read the deployment that the cluster runs. Raises OutlastError."""
+        """Read the configuration that the cluster is running with. Raises OutlastError."""
         return await read_deployment(cluster.attached, request)
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the failures. Completed ones come first, so that another interruption cannot lose their results."""
+        """Return the failures to test.
+
+        When an assessment is resumed, the failures that were already tested come first. Their stored results are
+        then recorded at once, so that another interruption cannot lose them.
+        """
         failures = super().failures(spec)
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
@@ -149,7 +160,12 @@ class InPlace(AttachedPlace):
         )
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
-        """Also exclude unsafe failures, and proxy failures if the clients bypass the proxy."""
+        """Return why a failure does not run here, or None if it does.
+
+        Beyond the base class's reasons, a failure is excluded if it is unsafe for the user's own cluster, if it
+        could force a rebuild of standbys that the user has not allowed, or if it hits a proxy that the clients
+        bypass.
+        """
         if not _is_safe(failure):
             return ExcludedFailure(failure, ONLY_IN_A_LAB, shortens_list=False)
         steps = failure.drill.timeline
@@ -166,7 +182,7 @@ class InPlace(AttachedPlace):
         return super().exclusion(failure, cluster)
 
     def _may_strand_standbys(self, failure: FailureMode) -> bool:
-        """Return whether a replaced primary can return as the leader, on a timeline that its standbys cannot follow.
+        """Return whether a failure could let the old primary lead again, on a timeline that the standbys cannot follow.
 
         A WAL archive does not make this safe: the former primary may then hold the leader key although it cannot start.
         """
@@ -182,7 +198,11 @@ class InPlace(AttachedPlace):
         return any(item.rule == _KEY_RULE for item in system(spec.system)._review(spec) or ())
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Also list the review and the service failures as untested if the hosts' files could not be read."""
+        """Return what the assessment does not test.
+
+        If the hosts' files could not be read, that includes the review, and the failures of proxies, virtual
+        addresses and the DCS.
+        """
         if not self.deployment.unread:
             return super().untested(spec)
         what = "The review, and the failures of proxies, virtual addresses and the DCS"
@@ -242,7 +262,12 @@ class InPlace(AttachedPlace):
 
 
 def _is_safe(failure: FailureMode) -> bool:
-    """Return whether a failure is safe in place: it spares the disks and the archive, and needs a healthy cluster."""
+    """Return whether a failure is safe to test on the user's own cluster.
+
+    Every step must be a fault or an action in ``_SAFE``, and no step may target all hosts. No workload may set
+    ``wal_bytes``, which writes much WAL. A drill with several steps must not be a transient failure (``is_brief``),
+    and its steps must all have the same ``action``.
+    """
     steps = failure.drill.timeline
     is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())

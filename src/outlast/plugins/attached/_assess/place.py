@@ -1,4 +1,4 @@
-"""The base of every place that runs an assessment's drills on an attached lab."""
+"""The base class for running an assessment's drills on an attached cluster: the user's own, or a temporary copy."""
 
 from __future__ import annotations
 
@@ -42,16 +42,19 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 _NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
-"""A marker that stops the listed failures from restarting a killed manager. Only the user's own unit may do that."""
+"""A marker in a spec's ``differences``, so that the drill that kills Patroni does not restart it after a second.
+
+On an attached cluster, only the user's own service unit may restart the cluster manager.
+"""
 ONLY_IN_A_LAB: Final = "only a lab can test this"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlaceRequest:
-    """The command-line options of an assessment, as they are passed to the place that runs its drills.
+    """The command-line options of an assessment, for the ``AttachedPlace`` that runs its drills.
 
     Attributes:
-        store: The assessment's directory, in which the place may keep the deployment's files.
+        store: The assessment's directory. Copies of the cluster's configuration files may be kept there.
         command: The arguments of the command that repeats the assessment, without ``--only`` and ``--seed``.
         ignore: The rules of the review that are turned off.
         dry_run: Whether to list the failures without running them.
@@ -71,14 +74,15 @@ class PlaceRequest:
 
 
 class AttachedPlace:
-    """An ``AssessedPlace`` that runs drills on an attached lab, and by default tries no fixes.
+    """Runs an assessment's drills on an attached cluster. It implements the protocol ``AssessedPlace``.
 
-    A subclass sets ``title``, and overrides the methods that differ.
+    By default, it tries no fixes. A subclass sets ``title``, and overrides the methods that differ.
 
     Attributes:
-        lab: The name of the attached lab. It is opened again for each run, so it may be replaced in between.
-        subject: The deployment that runs in the lab.
-        names: Maps the deployment's hosts to their names in the attached lab, where the names differ.
+        lab: The name under which the cluster is attached. The name is looked up again for each run, so the cluster
+            may be replaced between runs.
+        subject: The description of the cluster that is being assessed.
+        names: Maps the host names in ``subject`` to those in the attached cluster, where the names differ.
     """
 
     title = ""
@@ -96,7 +100,7 @@ class AttachedPlace:
         self._listed: list[tuple[ClusterSpec, Sequence[FailureMode | ExcludedFailure]]] = []
 
     def cluster(self) -> AttachedCluster:
-        """Return the attached cluster, as it is recorded now."""
+        """Load the attached cluster from its current record on disk."""
         cluster = lookup.attach(self.lab, lookup.LOOK)
         assert isinstance(cluster, AttachedCluster)
         return cluster
@@ -124,7 +128,11 @@ class AttachedPlace:
         return ExcludedFailure(failure, reason, shortens_list=True) if reason else None
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return the failures that are not tested, leaving out the gaps that exist only on a lab's hosts."""
+        """Return what the assessment does not test.
+
+        Items that are untested only because a lab's hosts are sandboxed, such as file ownership, are left out. They
+        do not apply to an attached cluster.
+        """
         if spec.system != SYSTEM:
             return system(spec.system).untested_failures(spec)
         catalog = StackFailures(spec)
@@ -132,11 +140,11 @@ class AttachedPlace:
         return [item for item in catalog.untested() if item not in of_labs]
 
     def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        """Return the review of what a cluster runs, or None if there is nothing to review."""
+        """Return the review of a cluster's configuration, or None if there is nothing to review."""
         return system(spec.system)._review(spec)
 
     async def start(self) -> None:
-        """Prepare the place before the first drill. A dry run does not call this. Raises OutlastError."""
+        """Do any setup that the first drill needs. A dry run does not call this. Raises OutlastError."""
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
         """Return the part of a plan that has yet to run. By default, that is the whole plan."""
@@ -173,7 +181,9 @@ class AttachedPlace:
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
         cluster.sound_hosts = self._sound_hosts
-        if run.spec.system == SYSTEM:  # the rules that explain a failure depend on the settings
+        # The cluster was described by its own configuration files. Pass on their settings and program versions,
+        # which are needed to explain a failed run.
+        if run.spec.system == SYSTEM:
             cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
         replay = "" if run.settings else self.replay(drill.name, run.seed)
@@ -205,7 +215,7 @@ class AttachedPlace:
         return await healthy_primary(self.cluster(), self.request.progress)
 
     async def leave(self) -> None:
-        """Do nothing: only a cluster that outlives the assessment needs a check."""
+        """Do nothing at the end of the assessment. A subclass whose cluster stays in use checks its health here."""
 
     def completed(self, assessment: Assessment) -> Assessment:
         """Return the assessment unchanged."""
@@ -213,7 +223,7 @@ class AttachedPlace:
 
 
 def _with_grants(refusal: DrillRefusal, attached: AttachedSpec, drill: DrillSpec) -> str:
-    """Return a refusal's reason, with every permission that the drill lacks."""
+    """Return why a drill is refused, with the ``--allow`` options for all the permissions that it lacks."""
     reason = "it is not allowed" if refusal.kind is RefusalKind.PERMISSION else refusal.reason
     grants: list[str] = []
     remaining: DrillRefusal | None = refusal
@@ -235,7 +245,7 @@ def _obstacle(cluster: AttachedCluster, drill: DrillSpec) -> str:
 
 
 def run_end_of(report: RunReport) -> RunEnd:
-    """Return a run's result as if its process had printed it."""
+    """Convert a run's report to the exit code and the JSON output that a separate ``outlast`` process would give."""
     return RunEnd(int(report.verdict != "pass"), json.loads(json.dumps(report.to_document())))
 
 

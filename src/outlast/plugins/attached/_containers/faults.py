@@ -24,7 +24,7 @@ from outlast.timeout_scaling import scaled
 
 _KNOCK_S: Final = 0.5
 _ANY_PORT: Final = 9
-"""The port for reachability probes. Nothing listens on it, so a reachable machine refuses the connection."""
+"""The port used to test whether a container is reachable. Nothing listens on it, so "refused" means reachable."""
 _VRRP_GROUP: Final = "224.0.0.18"
 _EXIT_S: Final = 5.0
 _STOP_S: Final = {"dcs_kill": 0, "service_stop": 2}
@@ -35,7 +35,10 @@ The time is short because a pooler may wait for its clients to disconnect, and t
 
 
 class _ContainerFault(Fault):
-    """The container version of the lab fault with the same name. A subclass implements the steps for one host."""
+    """The base class of faults on containers. Each copies the name and parameters of an ordinary lab fault.
+
+    A subclass implements ``inject``, ``proof`` and ``undo`` for one host.
+    """
 
     probe_s = 1.0
 
@@ -47,7 +50,7 @@ class _ContainerFault(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Record what ``observe`` finds on each target."""
+        """Record each target's state before the fault, so that the fault's effect can be verified later."""
         before = await asyncio.gather(*(self.observe(host, params) for host in targets))
         details: dict[str, JSON] = {"before": dict(zip(targets, before, strict=True))}
         return Injection(self.name, targets, params, details | {"table": f"outlast-{secrets.token_hex(4)}"})
@@ -63,7 +66,7 @@ class _ContainerFault(Fault):
         await asyncio.gather(*(self.undo(cluster, host, injection) for host in injection.targets))
 
     async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
-        """Return the state that ``proof`` compares with."""
+        """Return a host's state before the fault, which ``proof`` can use to verify that the fault took effect."""
         return await self.machines.state(host)
 
     async def inject(self, host: str, injection: Injection) -> None:
@@ -135,7 +138,10 @@ class _StoppedContainer(_ContainerFault):
 
 
 class _SignalledProgram(_ContainerFault):
-    """Kills or suspends a program. If its container exits as a result, only the restart policy or a heal starts it."""
+    """Kills or suspends a program in a container.
+
+    If the container exits as a result, it stays down until Docker's restart policy starts it or the fault is healed.
+    """
 
     def _program(self, host: str, params: Mapping[str, JSON]) -> str:
         programs, stated = self.machines.containers[host].programs, str(params["process"])
@@ -169,7 +175,7 @@ class _SignalledProgram(_ContainerFault):
         return Effect(False, f"{program} on {host} is still running")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Detect that the program runs again."""
+        """Return how the fault ended if the program is running again, or else None."""
         (host,) = injection.targets
         program, before = (
             self._program(host, injection.params),

@@ -1,4 +1,4 @@
-"""Finds the services on the cluster's hosts that also serve another cluster. If in doubt, a service is shared."""
+"""Finds the services on the cluster's hosts that also serve another cluster. In doubt, a service counts as shared."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ record page services; get "$1/v1/catalog/services" "" ""
 
 
 async def shared_services(site: ObservedSite, host: SiteHost) -> dict[str, str]:
-    """Return the programs on a host that serve, or may serve, something else, each with the reason."""
+    """Return the programs on a host that may serve something besides this cluster, each with the reason."""
     reasons = dict(_other_servers(host))
     for program, name, port in _targets(host):
         if not _is_inside(site, host, name, port):
@@ -135,7 +135,7 @@ def _other_routes(site: ObservedSite, host: SiteHost, reasons: dict[str, str]) -
 
 
 async def _other_keys(site: ObservedSite, store: LiveService) -> str:
-    """Return why a member of a DCS may hold another user's data, or ""."""
+    """Return why a DCS member may hold data that does not belong to this cluster, or ""."""
     program, patroni = store.fact.program, site.patroni
     if patroni is None or not patroni.dcs_kind.startswith(program):
         return "this cluster's manager does not use it"
@@ -155,16 +155,18 @@ async def _other_keys(site: ObservedSite, store: LiveService) -> str:
 
 
 async def _etcd_keys(etcd: LiveService, prefix: str) -> list[str] | None:
-    """Return all v2 keys, and the first v3 key below and above the prefix's range, or None if etcd fails.
+    """Return enough of etcd's keys to show whether any lies outside `prefix`, or None if etcd does not list them.
 
-    Source: etcd's rpc.proto.
+    These are all v2 keys, and at most two v3 keys: one that sorts before the keys with the prefix, and one that
+    sorts after them. Source: etcd's rpc.proto.
     """
 
     def request(first: str, end: str) -> str:
         first, end = (base64.b64encode(key.encode()).decode() for key in (first, end))
         return f'{{"key": "{first}", "range_end": "{end}", "limit": 1, "keys_only": true}}'
 
-    after_prefix = f"{prefix.removesuffix('/')}0"  # "0" follows "/"
+    # In ASCII, "0" follows "/", so this key sorts just after all keys with the prefix.
+    after_prefix = f"{prefix.removesuffix('/')}0"
     arguments = [*etcd_access(etcd), request("\0", prefix), request(after_prefix, "\0")]
     records = await etcd.ask("etcd's keys", HTTP_GET + _ETCD, arguments)
     before, after, old = (
@@ -187,7 +189,7 @@ def _leaves(node: Any) -> Iterator[str]:
 
 
 async def _consul_keys(consul: LiveService, url: str, prefix: str, scope: str) -> list[str] | None:
-    """Return Consul's keys and its unrelated services, or None if the listing cannot be trusted.
+    """Return Consul's keys, plus its services other than Consul and this cluster, or None if the list is unreliable.
 
     ACLs hide keys silently, so the listing counts only if it includes this cluster's own keys.
     """

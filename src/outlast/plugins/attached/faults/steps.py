@@ -1,4 +1,4 @@
-"""Faults expressed as steps for remote agents.
+"""Faults on an attached cluster, expressed as steps for the agents: Outlast's helper processes on the machines.
 
 All steps are planned in advance, so that a dry run can print them and an agent can undo them by itself.
 """
@@ -32,13 +32,13 @@ class MachineAction:
     """The steps that one machine runs, and those that undo them.
 
     Attributes:
-        before: The state before the fault, which ``effective`` compares with.
-        boot: The ID of the machine's boot when the fault was planned.
+        before: The state before the fault. The fault's ``effective`` method compares with it to verify the fault.
+        boot: The machine's boot ID when the fault was planned. A different ID later means that it has rebooted.
         services: The units that must run again if the machine boots.
-        afterwards: The steps that the agent runs when it exits. They are deferred because they would help the cluster
-            recover during the run.
-        stays_down_if_replaced: Whether the killed primary must stay down after a failover, because no manager would
-            stop it from starting as a second primary.
+        afterwards: The steps that the agent runs only when it exits, after the run. Running them earlier would help
+            the cluster to recover, and so distort the result.
+        stays_down_if_replaced: Whether the killed primary must stay down if another node has been promoted. This is
+            needed where no cluster manager would stop it from starting as a second primary.
     """
 
     machine: str
@@ -71,12 +71,12 @@ class MachineAction:
 
 
 def actions_of(injection: Injection) -> list[MachineAction]:
-    """Return the actions of an injection; none for a fault that needs no agent."""
+    """Return the planned steps of an injected fault, grouped by machine, or [] if the fault needs no agent."""
     return [MachineAction(**action) for action in cast("Any", injection.details.get("actions", []))]
 
 
 class SteppedFault(Fault):
-    """The implementation of a registered fault that agents carry out on an attached cluster."""
+    """The base class of faults on an attached cluster. Agents on the cluster's machines run the faults' steps."""
 
     def __init__(self, name: str, cluster: AttachedServers) -> None:
         self.name = name
@@ -113,7 +113,8 @@ class SteppedFault(Fault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make every agent undo its steps.
 
-        This also raises HostError if an agent was lost without a reboot, because the fault then ended early.
+        Raises HostError if that fails. It also does if the connection to an agent was lost although its machine did
+        not reboot, because the fault then ended early, at an unknown time.
         """
         for failure in await asyncio.gather(*map(self._undo, actions_of(injection)), return_exceptions=True):
             if failure is not None:
@@ -127,9 +128,10 @@ class SteppedFault(Fault):
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
 
     async def _restoring(self, host: str, disabled: Sequence[str]) -> list[Step]:
-        """Return the steps to run after the run, which start the units that are not enabled at boot.
+        """Return the steps to run after the run. They start `disabled`, the units that a boot does not start.
 
-        A primary's server is left for an administrator to start, because it could return as a second primary.
+        If the host is the primary, or no primary is known, PostgreSQL and repmgrd are left for an administrator to
+        start, because the server could come back as a second primary.
         """
         units = self.units.of(host)
         if (server := units.get("postgres")) not in disabled:
@@ -176,7 +178,10 @@ class SteppedFault(Fault):
         machines.in_force.discard(action.key)
 
     async def _await_services(self, action: MachineAction) -> None:
-        """After a boot, count the cluster as unhealthy until the machine's services are back."""
+        """After a boot, make the cluster count as unhealthy until the machine's services are running again.
+
+        Services that do not start at boot are logged, and are started after the run.
+        """
         host, server = action.machine, self.units.of(action.machine).get("postgres")
         self.machines.owed[host] = action.services
         if server and not self.attached.manager_program and await self.units.not_at_boot(host, [server]):

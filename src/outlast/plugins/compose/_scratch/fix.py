@@ -1,4 +1,4 @@
-"""Translates a fix of the containers' files into a patch of the Compose project and ``patronictl`` commands."""
+"""Turns a fix to the containers' files into a patch of the user's Compose project, plus ``patronictl`` commands."""
 
 from __future__ import annotations
 
@@ -52,12 +52,13 @@ class ProjectFix:
         bootstrap_only: The containers' files in which the fix changes only ``bootstrap.dcs``.
         dynamic: The changes to Patroni's dynamic configuration.
         edits_live: Whether the patch lacks some of the `dynamic` changes, so that patronictl must make them.
-        misses_image: Whether a copy has shown that the patch does not reach the files in `bootstrap_only`. patronictl
-            then makes the `dynamic` changes too.
+        misses_image: Whether the files in `bootstrap_only` turned out to be unchanged in a test copy of the patched
+            project, as happens if Compose does not build the image. patronictl then makes the `dynamic` changes.
         patronictl: The command that runs patronictl in a node's container.
-        obstacle: Why this fix cannot be applied to a copy, or "". The report then prints the fix's settings with this
-            reason.
-        start_error: Why a copy with this fix has failed, or "". No further copy is then started with the fix.
+        obstacle: Why this fix cannot be applied to a test copy of the project, or "". The report then prints the
+            fix's settings with this reason.
+        start_error: Why a test copy of the project failed with this fix, or "". No further copy is then started with
+            the fix.
     """
 
     files: dict[Path, bytes] = field(default_factory=dict)
@@ -72,7 +73,7 @@ class ProjectFix:
     start_error: str = ""
 
     def changes(self) -> tuple[ConfigChange, ...]:
-        """Return the patch, and the steps."""
+        """Return the diffs of the project's files, followed by the steps with which the user rolls the fix out."""
         steps = [_REDEPLOY] if self.diffs else []
         if self.misses_image:
             steps.insert(0, _NOT_BUILT)
@@ -95,7 +96,7 @@ class ProjectFix:
         return any("parameters" in key and NEED_RESTART.fullmatch(key[-1]) for key in self.dynamic)
 
     def check_copy(self, top: Path) -> None:
-        """Check that the patch has reached the containers' files, which are saved below `top`.
+        """Check that the containers of the patched project have the changed files. `top` holds copies of their files.
 
         Raises:
             UnavailableError: A file lacks a change that patronictl cannot make instead.

@@ -1,4 +1,4 @@
-"""Traces a change to a file in a container back to the project's file or template that the file came from."""
+"""Finds the file or template in a Compose project that a container's file came from, so that a fix can edit it."""
 
 from __future__ import annotations
 
@@ -33,9 +33,14 @@ class ProjectSources:
                     self.lines[path] = path.read_bytes().decode().splitlines(keepends=True)
 
     def trace(self, rendered: Path, changed: str, variables: Mapping[str, str]) -> LineEdits | None:
-        """Return the edits to the project that should give the container's file `rendered` the text `changed`.
+        """Return the edits to the project's files that should produce a given change in a container's file.
 
-        Return None if a changed line cannot be traced. `variables` are the container's environment variables.
+        Return None if the origin of a changed line cannot be found.
+
+        Args:
+            rendered: The path of a copy of the container's file, as it is now.
+            changed: The text that the container's file should have.
+            variables: The container's environment variables.
         """
         old, new = rendered.read_text(errors="replace").splitlines(), changed.splitlines()
         source = self._source_of(rendered, old)
@@ -61,7 +66,10 @@ class ProjectSources:
         return edits
 
     def place_of(self, rendered: Path, line: int) -> tuple[Path, int] | None:
-        """Return the file and the line from which a line of a container's file comes, or None. Lines count from 1."""
+        """Return the project file and line number that a line in a container's file came from, or None.
+
+        `rendered` is a copy of the container's file. Line numbers start at 1.
+        """
         old = rendered.read_text(errors="replace").splitlines()
         if (source := self._source_of(rendered, old)) is None:
             return None
@@ -87,10 +95,10 @@ class ProjectSources:
         return best if likeness(best)[0] >= min(_SHARED_LINES_MIN, len(wanted)) else None
 
     def _places(self, source: Path, old: Sequence[str], *, with_variables: bool) -> dict[int, int]:
-        """Map the line indexes of `old` to the indexes of the matching lines in `source`.
+        """Map each line index of a container's file (`old`) to the index of the same line in the project file `source`.
 
-        With `with_variables`, differing lines in corresponding positions match too, since the source may have a
-        variable there.
+        If `with_variables` is set, lines that differ but are in corresponding positions match too, because `source`
+        may be a template with a variable on that line.
         """
         rendered, stated = ([line.strip() for line in text] for text in (old, self.lines[source]))
         matcher, places = SequenceMatcher(None, rendered, stated, autojunk=False), dict[int, int]()
@@ -104,8 +112,9 @@ class ProjectSources:
     ) -> LineEdits:
         """Return the edit of `source` that corresponds to replacing a range of lines in a container's file, or {}.
 
-        `old` has the lines of the container's file, and `added` replaces those in the range `replaced`. Replaced lines
-        must occur literally in `source`. An insertion may follow a line that has a variable in `source`.
+        `old` holds the lines of the container's file, `replaced` the indexes of the lines to replace, and `added`
+        the new lines. The replaced lines must occur literally in `source`. If `replaced` is empty, the new lines are
+        inserted, and the line before them need not match literally.
         """
         lines, places = self.lines[source], self._places(source, old, with_variables=not replaced)
         anchors = list(replaced) or [replaced.start - 1]
@@ -153,7 +162,10 @@ def _indent(line: str) -> str:
 
 
 def _files_below(top: Path) -> Iterator[Path]:
-    """Yield the files that may be the source of a container's file. Documentation is skipped: it often quotes them."""
+    """Yield the files that may be the source of a container's file.
+
+    Documentation is skipped, because it often quotes configuration files and would be mistaken for their source.
+    """
     for folder, folders, names in os.walk(top):
         folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")
         yield from (Path(folder, name) for name in sorted(names) if not name.endswith((".md", ".rst")))

@@ -58,7 +58,7 @@ class ExportedProject:
 
     Attributes:
         files: The content of each file, by name.
-        not_exported: The reason why each omitted setting was not exported, by key.
+        not_exported: For each setting that the project omits, the reason, by the setting's key.
     """
 
     files: dict[str, str]
@@ -128,7 +128,10 @@ def _add_environment(spec: ClusterSpec, containers: Mapping[str, Container]) -> 
 
 
 def _set_image(containers: Mapping[str, Container], image: str) -> None:
-    """Set the name of the project's image. The first container builds it, and the others depend on that one."""
+    """Set the image name in the containers that use the project's own image.
+
+    The first of those containers builds the image, and the others depend on that container.
+    """
     builder, *others = (name for name, container in containers.items() if container["image"] == IMAGE)
     containers[builder] |= {"image": image, "build": "."}
     for name in others:
@@ -174,7 +177,7 @@ def _refusal(spec: ClusterSpec, own: str | None) -> UnavailableError | None:
     """Return an error if the cluster cannot be exported, otherwise None.
 
     Args:
-        own: The kind of service that the system's own export includes.
+        own: The kind of service, such as a proxy, that is exported together with this system's nodes, or None.
     """
     others = [service for service in spec.services if service.kind not in (own, *MONITORING_KINDS)]
     if others:

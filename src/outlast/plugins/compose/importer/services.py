@@ -25,7 +25,10 @@ _SERVICE_PORTS: Final = (6432, 9999, 5432, 9187, 9090, 9093, 3000)
 
 
 def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
-    """Import the first container of a kind as the lab's service. A proxy's configuration is imported too."""
+    """Import the first of `containers` as the lab's only service of this kind, such as its HAProxy.
+
+    For a proxy, the configuration is imported too.
+    """
     container = containers[0]
     name = draft.service(kind, container.name, container.at)
     draft.accept(container.at, f"the {kind} service")
@@ -112,7 +115,10 @@ def _added_file(container: Container) -> Source | None:
 
 
 def _take_pgpool_backends(draft: Draft, container: Container) -> None:
-    """Import as nodes the backends that are listed in the variables of Bitnami's or the official Pgpool-II image."""
+    """Import the backends in a Pgpool-II container's environment variables as nodes.
+
+    The variables are those of Bitnami's image and of the official image.
+    """
     servers = []
     for key, value in container.env.items():
         addresses = []
@@ -129,7 +135,7 @@ def _take_pgpool_backends(draft: Draft, container: Container) -> None:
 
 
 def take_node_ports(draft: Draft, cluster: ContainerCluster) -> None:
-    """Take the ports at which the servers are published."""
+    """Import the host ports on which the Compose project publishes PostgreSQL and Patroni's REST API."""
     for container, nodes in cluster.nodes.items():
         for published, target, entry in _ports(container):
             purpose = {5432: "", 8008: "/rest" if draft.system == "patroni" else None}.get(target)

@@ -83,13 +83,13 @@ def expand_script(text: str, variables: Mapping[str, str]) -> str:
 
 
 def here_documents(script: Source) -> Iterator[Source]:
-    """Yield the here-documents of a script, with its line numbers."""
+    """Yield the here-documents of a script, each padded with blank lines so that it keeps the script's line numbers."""
     for match in _HERE_DOCUMENT.finditer(script.text):
         yield Source(script.file, "\n" * script.text.count("\n", 0, match.start(2)) + match[2])
 
 
 def is_conditional(script: str, position: int) -> bool:
-    """Return whether a place in a script is inside an ``if`` or a ``case``."""
+    """Return whether the offset ``position`` in a script is inside an ``if`` or a ``case``."""
     before = script[:position]
     return len(re.findall(r"\bthen\b|\bcase\b.*\bin\b", before)) > len(
         re.findall(r"\b(?:fi|elif|esac)\b", before)

@@ -26,7 +26,11 @@ _LINE_MAX: Final = 300
 
 
 def warn_of_sync_mentions(containers: Sequence[Container], draft: Draft) -> None:
-    """Mark the sync mode as unknown if the cluster seems asynchronous, but a sync setting was not imported."""
+    """Warn, and mark the sync mode as unknown, if the containers' files may turn synchronous replication on.
+
+    This applies only if the imported settings are asynchronous, and a file mentions a synchronous replication
+    setting that was not imported.
+    """
     if stated_sync(draft).get("sync", "off") not in ("off", False):
         return
     handled = {(note.at.file, note.at.line) for note in draft.notes}

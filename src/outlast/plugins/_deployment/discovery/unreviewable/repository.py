@@ -1,4 +1,7 @@
-"""Reads the files that may describe a deployment, and recognises their tools and the programs that they mention."""
+"""Reads the files in a repository that may describe a deployment.
+
+It recognises which tool each file is for, such as Ansible or Compose, and which cluster managers it mentions.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +31,11 @@ _SETTINGS: Final = {
     REPMGR: (r"\bnode_id[ \t]*=", r"\bconninfo[ \t]*="),
     PGPOOL: (r"\bbackend_hostname[^\n=]{0,60}=|\bbackend_clustering_mode\b|\bsr_check_period\b",),
 }
-"""For each manager, the patterns that must all match a text that configures the manager."""
+"""For each cluster manager, the patterns that identify its configuration. A text must match all of them."""
 _SETTING_WORDS: Final = ("restapi:", "bootstrap:", "conninfo", "backend_", "sr_check_period")
 """A fast prefilter for ``_SETTINGS``: a manager's configuration contains at least one of these words."""
 _CLOUDNATIVE: Final = r"cnpg\.io|cloudnative-pg|k8s\.enterprisedb\.io"
-"""Identifies CloudNativePG, whose resource resembles Patroni's file: both have bootstrap and postgresql keys."""
+"""Matches CloudNativePG manifests. They have bootstrap and postgresql keys, so they could pass for Patroni's file."""
 
 _YAML: Final = (".yml", ".yaml")
 _TEMPLATES: Final = (
@@ -147,7 +150,7 @@ class RepositoryFiles:
     files: Sequence[RepositoryFile]
 
     def of(self, *roles: str) -> list[RepositoryFile]:
-        """Return the files that have one of some roles."""
+        """Return the files whose ``role``, such as ``playbook``, is one of ``roles``."""
         return [file for file in self.files if file.role in roles]
 
     def below(self, directory: Path) -> list[RepositoryFile]:
@@ -157,7 +160,7 @@ class RepositoryFiles:
 
 
 def manager_of(files: Iterable[RepositoryFile]) -> str:
-    """Return the cluster manager that some files configure, else one that they mention, else ""."""
+    """Return the cluster manager that the files configure. Failing that, return one that they mention, or else ""."""
     listed = list(files)
     configured = {file.configures for file in listed}
     mentioned = {manager for file in listed for manager in file.mentions}

@@ -1,1 +1,5 @@
-"""The haproxy.cfg format. ``parser`` turns the files into ``sections``, and ``editor`` changes their lines."""
+"""Reads and edits haproxy.cfg.
+
+The module ``parser`` parses the files into the classes of the module ``sections``. The module ``editor`` changes
+lines in the files.
+"""

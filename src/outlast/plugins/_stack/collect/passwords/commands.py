@@ -29,7 +29,11 @@ class _PasswordOption(NamedTuple):
 
 
 class _Argument(NamedTuple):
-    """One argument of a shell command. For ``-p'x'``, `option` is ``-p``, and `place` is the position of ``x``."""
+    """One argument of a shell command.
+
+    For ``-p'x'``, `option` is ``-p``, and `place` holds the position and value of ``x``. `option` is "" unless an
+    option directly precedes a quoted value in this way.
+    """
 
     place: SecretPlace
     option: str
@@ -143,7 +147,7 @@ def _passwords(file: SourceFile, known: _PasswordOption, arguments: list[_Argume
 
 
 def _piped(file: SourceFile, reader_start: int) -> Iterator[SecretPlace]:
-    """Yield what echo or printf writes into the command at a position."""
+    """Yield the text that echo or printf pipes into the command that starts at `reader_start`."""
     start = max(0, reader_start - 300)
     for printer in _PRINT.finditer(file.text, start, reader_start):
         if not (word := file.word(printer.end(), ";&|")):
@@ -154,7 +158,7 @@ def _piped(file: SourceFile, reader_start: int) -> Iterator[SecretPlace]:
 
 
 def _redirected(file: SourceFile, reader_end: int) -> Iterator[SecretPlace]:
-    """Yield the here-string of the command at a position, or the here-document of chpasswd."""
+    """Yield the here-string of the command that ends at `reader_end`. For chpasswd, yield a here-document too."""
     rest = file.text[reader_end : reader_end + 1000]
     if (here := re.match(r"[^|;&\n<]*+<<< *", rest)) and (word := file.word(reader_end + here.end(), ";&|)")):
         yield word[0]

@@ -26,7 +26,7 @@ _SEARCHES: Final = (
 
 
 def find_secrets(file: SourceFile) -> list[SecretPlace]:
-    """Return the places of a file's secrets, in order and without overlaps."""
+    """Return the positions and values of a file's secrets, in order and without overlaps."""
     places: list[SecretPlace] = []
     taken = bytearray(len(file.text))
     for search in _SEARCHES:
@@ -38,7 +38,7 @@ def find_secrets(file: SourceFile) -> list[SecretPlace]:
 
 
 def _is_literal(file: SourceFile, place: SecretPlace) -> bool:
-    """Return whether a place holds the secret itself, and not a variable or a placeholder for it."""
+    """Return whether the matched text is the secret itself, and not a variable or a placeholder for it."""
     if values.is_placeholder(place.value):
         return False
     is_single_quoted = re.fullmatch(

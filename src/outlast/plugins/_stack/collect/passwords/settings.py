@@ -1,4 +1,4 @@
-"""Finds secrets that have a name: settings, variables, long options and the keys of YAML and JSON."""
+"""Finds the secrets that are the values of settings, variables, long options, and keys in YAML and JSON."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _NAME_AND_SIGN: Final = re.compile(
 _ASKS_FOR_PASSWORD: Final = re.compile(
     r"\b(?:psql|pg_\w+|pcp_\w+|(?:create|drop|vacuum)(?:db|user)|mysql\w*)\s"
 )
-"""Matches the programs whose ``--password`` takes no value, and prompts for the password instead."""
+"""Matches the programs that prompt for a password when given ``--password``, so the next word is not a password."""
 _MAX_INNER_NAMES: Final = 30
 """How many ``name=value`` pairs nested in one value are fully examined.
 
@@ -57,7 +57,7 @@ def in_settings(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def in_yaml(file: SourceFile) -> Iterator[SecretPlace]:
-    """Yield the secrets of a YAML or JSON file, including those behind anchors and on several lines."""
+    """Yield the secrets of a YAML or JSON file, including values that come from an alias or span several lines."""
     if not file.is_yaml:
         return
     try:
@@ -80,7 +80,7 @@ def in_yaml(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def secret_part(file: SourceFile, kind: NameKind, place: SecretPlace) -> SecretPlace | None:
-    """Return the part of a value that is secret, given the kind of its name."""
+    """Return the secret part of a setting's value, or None. `kind` is what the setting's name suggests it holds."""
     value = place.value
     if kind is NameKind.PUBLIC or values.is_ordinary(value):
         return None

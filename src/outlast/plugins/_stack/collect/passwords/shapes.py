@@ -1,4 +1,7 @@
-"""Finds secrets that have no name: well-known tokens, parts of URLs, passwords in comments and random strings."""
+"""Finds secrets by their appearance, rather than by the name of a setting.
+
+These are private keys, tokens in well-known formats, parts of URLs, passwords in comments, and random strings.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +59,7 @@ def in_urls(file: SourceFile) -> Iterator[SecretPlace]:
                     r"(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)++", part[0]
                 )
             elif values.is_hexadecimal(part[0]):
-                # These are the lengths of a commit ID and a SHA-256 checksum.
+                # 40 and 64 hexadecimal digits are a commit ID and a SHA-256 checksum, which are not secret.
                 is_token = len(part[0]) not in (40, 64)
             else:
                 is_token = len(part[0]) >= 16 and values.is_random(part[0])
@@ -78,7 +81,7 @@ def in_comments(file: SourceFile) -> Iterator[SecretPlace]:
 
 
 def random_strings(file: SourceFile) -> Iterator[SecretPlace]:
-    """Yield long random strings. Hexadecimal strings are skipped, because an unnamed one is usually a checksum."""
+    """Yield long random strings. Hexadecimal ones are skipped: unless named as a secret, they are usually checksums."""
     text = _PUBLIC_DATA.sub(lambda match: " " * len(match[0]), file.text)
     for match in _LONG_WORD.finditer(text):
         if not values.is_random(match[0]) or re.fullmatch(r"(?:0x)?[\da-fA-F-]+", match[0]):

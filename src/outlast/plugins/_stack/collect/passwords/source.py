@@ -7,7 +7,10 @@ from typing import Final, NamedTuple
 
 _CONTEXT_CHARS: Final = 300
 _MAX_VALUE_CHARS: Final = 4096
-"""This limit and `_CONTEXT_CHARS` keep the search time linear in a file's size, even if it is one long line."""
+"""The most characters that are read for one value.
+
+Like `_CONTEXT_CHARS`, this keeps the search time linear in a file's size, even if the file is one long line.
+"""
 
 _QUOTED: Final = re.compile(
     r"""(?P<mark>''(?=[^\s'])|\\['"]) (?:'{4}|.)+? (?P=mark)  # quoted inside a quoted value
@@ -25,7 +28,8 @@ class SecretPlace(NamedTuple):
     Attributes:
         value: The value without quotes and escapes.
         user: The user whose password it is, if its hash or encoding depends on that.
-        form: "basic" for HTTP basic authentication, or "pcp" for a hash in pcp.conf.
+        form: How the password is encoded: "basic" for HTTP basic authentication, "pcp" for a hash in pcp.conf, and
+            otherwise "".
     """
 
     start: int
