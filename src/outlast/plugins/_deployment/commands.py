@@ -41,7 +41,7 @@ class CommandLine(NamedTuple):
 
 
 class ProgramCall(NamedTuple):
-    """A program that a command names literally.
+    """A call of a program whose name or path is written out in a shell command, and not held in a variable.
 
     Attributes:
         sudo_user: The user that sudo runs the program as, or "" without sudo.
@@ -96,14 +96,17 @@ def command_lines(text: str) -> Iterator[CommandLine]:
             )
         return
     for number, line in enumerate(code.split("\n"), start=1):
-        # Pgpool-II looks for recovery_* commands in the data directory.
+        # Skip the recovery_* settings, because Pgpool-II looks for those commands in the data directory.
         if not line.lstrip().startswith("recovery_"):
             for groups in _SETTING.findall(line):
                 yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
 
 
 def with_constants(script: str) -> str:
-    """Return a shell script in which each variable that is set once, to a plain word, is replaced by that word."""
+    """Return a shell script with its constants inlined.
+
+    A constant is a variable that is assigned only once, to a literal word or path.
+    """
     code = code_of(script)
     for name, _, value in re.findall(
         r"""(?m)^(?:export |readonly )?(\w+)=(["']?)([\w./:@-]+)\2[ \t]*$""", code
@@ -114,7 +117,12 @@ def with_constants(script: str) -> str:
 
 
 def written_files(script: str) -> Iterator[str]:
-    """Yield the literal paths that a shell script redirects to, if failing to open one would do harm."""
+    """Yield the absolute paths to which a shell script redirects output, and which it must be able to write.
+
+    Paths in /dev and /proc are left out, as are lines that handle a failure with ``||``. So are appended log
+    messages, unless the script stops on errors. Nothing is yielded if the script uses ``mkdir`` or ``install``,
+    because it may then create the directory itself.
+    """
     stops_on_error = re.search(r"(?m)^#!.* -\w*e|^\s*set +(-\w*e|-o errexit)", script)
     for line in command_lines(with_constants(script)):
         for operator, path in re.findall(r"(>>?)\s*(/[\w./@-]+)(?![\w./@$-])", line.text):
@@ -126,7 +134,10 @@ def written_files(script: str) -> Iterator[str]:
 
 
 def remote_program(ssh: ProgramCall) -> str:
-    """Return the path of the program that an ssh command runs as the same user on another host, or ""."""
+    """Return the absolute path of the program that an ssh command runs on another host, or "".
+
+    The result is also "" if the command names a remote user other than postgres.
+    """
     try:
         options, (destination, program, *_) = getopt.getopt(list(ssh.arguments), _SSH_OPTIONS)
     except (getopt.GetoptError, ValueError):
@@ -136,7 +147,7 @@ def remote_program(ssh: ProgramCall) -> str:
 
 
 def invocations(command: str) -> Iterator[ProgramCall]:
-    """Yield the programs that a shell command names literally."""
+    """Yield each call in a shell command whose program is written out, and not held in a variable."""
     lexer = shlex.shlex(command.rstrip("\\"), posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
     try:

@@ -1,6 +1,7 @@
 """Reads the arguments of ``outlast assess``.
 
-Configuration files such as patroni.yml run as written where possible. Other input is translated into a generated lab.
+Where possible, the lab runs configuration files such as patroni.yml as the user wrote them. Other input is
+translated: Outlast imports its settings, and generates the lab's configuration files from them.
 """
 
 from __future__ import annotations
@@ -78,13 +79,14 @@ async def read_assessed(
 
 
 def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> ClusterSpec:
-    """Return the translated cluster, with a lab difference if the user's units leave a killed Patroni down.
+    """Return `translation`, marked if the user's systemd units do not promptly restart a killed Patroni.
 
-    A translated cluster has no systemd units. Without this difference, Outlast assumes that Patroni is restarted.
+    A translated cluster runs files that Outlast generates, and has no systemd units. The mark is an entry in its
+    ``differences``. Without that entry, Outlast assumes that Patroni is restarted.
     """
     try:
         stays_down = slow_to_restart(cluster.read(for_review=True), "patroni")
-    except ConfigError:  # the files cannot be placed on hosts
+    except ConfigError:  # the files cannot be assigned to hosts
         return translation
     if not stays_down:
         return translation
@@ -94,7 +96,10 @@ def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> Clus
 
 
 def assumptions(spec: ClusterSpec) -> list[str]:
-    """Return where clients connect and what the lab supplies, if the files run as written."""
+    """Return the lab's assumptions as lines of text: where clients connect, and its minor differences from the files.
+
+    The list is empty unless the lab runs the user's files as written.
+    """
     if spec.system != SYSTEM:
         return []
     entry = f"clients connect to {facts_of(spec)['entry']} (see the setting stack.entry)"
@@ -107,7 +112,7 @@ def _is_outlasts_own(source: str) -> bool:
 
 
 def _files_to_translate(cluster: UserCluster) -> list[str]:
-    """Return the paths of one cluster's files. For a Compose project, the Compose file stands for its files."""
+    """Return the paths to import for one cluster. For a Compose project, the Compose file replaces the nodes' files."""
     live = [file.path for file in cluster.named_live_settings]
     if cluster.loose is None:
         return [cluster.origin, *live]
@@ -119,7 +124,10 @@ def _files_to_translate(cluster: UserCluster) -> list[str]:
 def _translation_reason(
     found: UserClusters, chosen: UserCluster, options: ImportOptions, format_: str | None
 ) -> str:
-    """Return why the files must be translated to do what the user asks, or "" if they can run as written."""
+    """Return why the lab cannot run the user's files as written with these options, or "" if it can.
+
+    If it cannot, the files must be translated: Outlast imports their settings and generates its own files.
+    """
     stated = {
         "--system": options.system,
         "--nodes": options.nodes,

@@ -1,4 +1,4 @@
-"""Derives facts about a stack's servers, manager and timeouts from its files, without changing the files."""
+"""Derives a cluster's servers, manager and timeouts from the user's deployment files, without changing the files."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from outlast.plugins._stack.section import HostFacts, SlotCopyFacts
 from outlast.plugins.postgres.servers._standby_names import standby_names
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
-"""Maps each manager program to its Outlast system. If a stack runs several, the first one listed handles failovers."""
+"""Maps each cluster manager's program to the name of its Outlast system.
+
+If the user's hosts run several of these programs, the one that comes first here handles failovers.
+"""
 MARGIN_S: Final = 5
 _VERSION: Final = re.compile(r"(?:/postgresql/|/pgsql[-/]|postgresql[@-])(1\d)\b")
 
@@ -43,7 +46,7 @@ def statements(host: StackHost, *, unread_too: bool = False) -> str:
 
 
 def manager_of(stack: Stack) -> str:
-    """Return the system that handles the stack's failovers, or "streaming" if no manager runs."""
+    """Return the name of the cluster manager that handles failovers, or "streaming" if the hosts run none."""
     return next((name for program, name in MANAGERS.items() if running(stack, program)), "streaming")
 
 
@@ -77,7 +80,7 @@ def host_facts(host: StackHost) -> HostFacts:
 
 
 def dcs_members(stack: Stack) -> list[str]:
-    """Return the hosts that vote in the DCS. Consul's client agents and etcd's proxies do not."""
+    """Return the hosts that are voting members of the DCS. Consul's client agents and etcd's proxies do not vote."""
     return Deployment(stack).stores.voting_hosts
 
 
@@ -165,9 +168,10 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
 
 
 def slot_copies(stack: Stack) -> SlotCopyFacts | None:
-    """Return the logical slots that Patroni copies to standbys and how long to wait, or None if there are none.
+    """Return the logical slots that Patroni copies to standbys, and how long to wait for the copies, or None.
 
-    Patroni needs three loops: one each to create, publish and copy a slot.
+    The wait covers three of Patroni's ``loop_wait`` cycles, because it takes one each to create, publish and copy a
+    slot.
     """
     deployment = Deployment(stack)
     dynamic = deployment.patroni.dynamic

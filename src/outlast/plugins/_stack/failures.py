@@ -1,4 +1,4 @@
-"""The failures that ``outlast assess`` tries on files that run as written."""
+"""The failures that ``outlast assess`` tests when the lab runs the user's deployment files as written."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
 
 
 class StackFailures(FailureCatalog):
-    """The failure catalog of a stack. It adds failures of Patroni, the DCS, and the proxies and their hosts."""
+    """The failures to test in a lab that runs the user's deployment files as written.
+
+    To the common failures, it adds those of Patroni, the DCS, the proxies and the proxies' hosts.
+    """
 
     def __init__(self, spec: ClusterSpec) -> None:
         self._facts = facts_of(spec)
@@ -37,7 +40,9 @@ class StackFailures(FailureCatalog):
         mode = manager.replication_mode(effective)
         self._manager_catalog = manager.failure_catalog(effective, mode)
         self._modelled = {failure.drill.name: failure for failure in self._manager_catalog.failures()}
-        # The modes differ if the lab runs another Patroni release, or if Patroni does not set the mode.
+        # spec.sync is the mode that the lab runs, and effective.sync is the mode that the manager's settings give.
+        # They differ if the lab runs another Patroni release than the user does, or if Patroni does not set the
+        # mode.
         if spec.sync != effective.sync:
             mode = replace(stated_mode(spec), parameters=mode.parameters)
             if self._has_patroni and mode.is_quorum:
@@ -51,7 +56,10 @@ class StackFailures(FailureCatalog):
         return max((failure.unseen_loop_s for failure in self._modelled.values()), default=0)
 
     def candidates(self) -> list[str]:
-        """Return the standbys whose tags and priorities allow a promotion, or else the first candidate."""
+        """Return the standbys whose tags and priorities allow a promotion.
+
+        If there are none, return the first standby that the base class would choose.
+        """
         moves = self._modelled["switchover"].drill.timeline if "switchover" in self._modelled else ()
         names = super().candidates()
         return [name for name in names if any(move.params["to"] == name for move in moves)] or names[:1]
@@ -63,8 +71,9 @@ class StackFailures(FailureCatalog):
     def _standby_away_s(self) -> float:
         """Return how many seconds a standby's host stays down in a drill.
 
-        If that host is also a DCS member, the primary may depend on it. The primary goes on committing until it demotes
-        itself, so the fault must last longer than that.
+        If a standby's host is also a DCS member, the primary may lose the DCS together with that host. The primary
+        then goes on committing until it demotes itself. To show that effect, the fault must last until after the
+        demotion.
         """
         members = {member.name for member in self.spec.dcs}
         if self._uses_raft or any(node.name in members for node in self.standbys):
@@ -85,7 +94,7 @@ class StackFailures(FailureCatalog):
     def tolerated_s(self) -> float:
         """Return the seconds of disruption that the manager tolerates: Patroni's ``retry_timeout``, or else 0.
 
-        A primary that cannot reach the DCS for longer demotes itself.
+        A primary that cannot reach the DCS for longer than ``retry_timeout`` demotes itself.
         """
         return self._retry_s if self._has_patroni else 0
 
@@ -96,9 +105,8 @@ class StackFailures(FailureCatalog):
         if self._has_patroni:
             return True
         if name == STALE_NODE and self._facts["manager"] == "repmgr":
-            return postgres_starts_at_boot(
-                stack_of(self.spec)
-            )  # otherwise an operator decides which node starts
+            # Unless PostgreSQL starts at boot, an administrator decides which node starts.
+            return postgres_starts_at_boot(stack_of(self.spec))
         if len(self._circumstances.vrrp_hosts) > 1 and name == "network-flaps":
             # This drill isolates a standby, and only a DCS keeps an isolated standby from promoting itself.
             return False
@@ -114,15 +122,15 @@ class StackFailures(FailureCatalog):
     def partition_heal(self) -> float | str:
         """Return when to heal a partition of the primary.
 
-        With Patroni, it can last until after the failover, because the isolated primary is demoted before another node
-        is promoted.
+        With Patroni, the partition can last until after the failover, because the isolated primary is demoted
+        before another node is promoted.
         """
         return "after_failover" if self._has_patroni else super().partition_heal()
 
     def dangerous(self) -> Iterator[FailureMode]:
         """Yield the failures in which the primary's Patroni dies or hangs.
 
-        No failover is required, because systemd may restart Patroni.
+        These drills can pass without a failover, because systemd may restart Patroni.
         """
         for fault, name, verb in (
             ("process_kill", "manager-kill", "dies"),
@@ -144,15 +152,20 @@ class StackFailures(FailureCatalog):
                 yield replace(failure, extra_outage_s=self._renewed_lease_s())
 
     def _renewed_lease_s(self) -> float:
-        """Return the seconds by which a failover may be delayed if the watchdog resets the DCS leader's host.
+        """Return the seconds by which a failover may be delayed if a watchdog reset also takes down the DCS leader.
 
-        The DCS election that follows renews the lease of Patroni's leader key.
+        This can happen only if the primary's host has a watchdog and is also a DCS member. The DCS election that
+        follows the reset restarts the time to live of Patroni's leader key.
         """
         shares_host = any(member.name == self.spec.primary().name for member in self.spec.dcs)
         return self._ttl_s if self.spec.watchdog and shares_host else 0
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the loss of the DCS, and of each kind of host."""
+        """Yield the failures in which the DCS loses its quorum, or a host with supporting services is lost.
+
+        Those hosts are a dedicated DCS host, the standbys that run a program that the primary's host does not, and
+        the hosts of other services such as proxies.
+        """
         if self.spec.dcs or self._uses_raft:
             down_s = self._loop_s + self._retry_s + BRIEF_S
             if self._uses_raft:
@@ -212,7 +225,7 @@ class StackFailures(FailureCatalog):
         yield from self._services.of_services()
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield what the assessment does not test, including what sealed hosts cannot reproduce."""
+        """Yield what the assessment does not test, including what the lab's sandboxed hosts cannot reproduce."""
         if not self._can_switch:
             yield UntestedItem(
                 "A planned switchover", "write your runbook as a drill with the action command"
@@ -227,7 +240,7 @@ class StackFailures(FailureCatalog):
         yield from super().untested()
 
     def untested_on_sealed_hosts(self) -> Iterator[UntestedItem]:
-        """Yield the mistakes that would show on the user's real hosts, but not on sealed hosts."""
+        """Yield the mistakes that would cause trouble on the user's real hosts, but not on sandboxed lab hosts."""
         if stack_of(self.spec).observed:
             yield UntestedItem(
                 "SELinux and AppArmor rules, and whether other hosts accept an SSH key",

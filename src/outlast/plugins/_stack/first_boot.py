@@ -1,4 +1,4 @@
-"""Generates the first-boot scripts of a cluster without Patroni.
+"""Generates the scripts that set up a cluster without Patroni when the lab's hosts first boot.
 
 They do what an administrator does by hand: create the primary, clone the standbys, and register the nodes.
 """
@@ -205,7 +205,8 @@ class _NewServer:
 
     def _configure(self) -> Iterator[str]:
         config = PurePosixPath(self.postgres.config)
-        # The configuration is elsewhere, so remove the data directory's copies, as Debian's pg_createcluster does.
+        # If the configuration is outside the data directory, remove the copies inside it, as Debian's
+        # pg_createcluster does.
         if config.parent != PurePosixPath(self.data):
             yield 'rm -f "$data/postgresql.conf" "$data/pg_hba.conf"'
         yield _RESTORE

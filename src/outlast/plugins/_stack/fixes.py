@@ -1,4 +1,7 @@
-"""Turns a fix into file diffs and steps to apply them, and builds the cluster that runs the patched files."""
+"""Turns a fix, which is a set of changed settings, into diffs of the user's files and the steps to apply them.
+
+It also builds the ClusterSpec with which a lab runs the patched files.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,10 @@ from outlast.sdk import ClusterSpec, ConfigError, UnavailableError
 
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return the diffs and steps of a fix. For a directory of hosts, the steps are commands for those hosts."""
+    """Return the diffs that put a fix's `settings` into the user's files, and the steps to apply them.
+
+    If the user gave one directory of files for each host, the steps are commands to run on those hosts.
+    """
     changes = _file_changes(spec, settings)
     if not (diffs := _by_path(changes)) or not stack_of(spec).is_by_host:
         return changes
@@ -42,7 +48,11 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
 
 
 def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return a fix's diffs, with generic steps. The fix's settings are applied on top of the review's corrections."""
+    """Return a fix's diffs, with steps that are not specific to any host.
+
+    A key that starts with `REVIEW_KEY` asks for the corrections that the review suggests. Those are made first, and
+    the other settings are applied to the corrected files.
+    """
     if of_units := {
         key: value for key, value in settings.items() if key.partition(".")[0] in RESTART_SECTIONS
     }:
@@ -75,7 +85,9 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
 def _with_drop_ins(
     spec: ClusterSpec, of_units: Mapping[str, object], others: Mapping[str, object]
 ) -> tuple[ConfigChange, ...]:
-    """Return the changes for the settings `others`, and systemd drop-ins for the settings `of_units`.
+    """Return the changes for a fix that includes settings of systemd units.
+
+    The settings in `of_units` become systemd drop-in files. The settings in `others` become edits of other files.
 
     The result is empty if either part cannot be made.
     """

@@ -1,4 +1,4 @@
-"""Finds the passwords of the roles that the lab creates in the user's files, or else generates one."""
+"""Chooses the password of each role that the lab creates: the one in the user's files, or else a random one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ RANDOM_PASSWORD: Final = "@OUTLAST_RANDOM@"
 
 
 def fill_passwords(stack: Stack) -> None:
-    """Replace `RANDOM_PASSWORD` in all of a stack's files with one new random password."""
+    """Replace `RANDOM_PASSWORD` in the files of all hosts with one new random password."""
     placeholder, password = RANDOM_PASSWORD.encode(), secrets.token_hex(16).encode()
     for host in stack.hosts:
         for path, file in host.files.items():

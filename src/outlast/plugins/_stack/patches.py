@@ -1,4 +1,4 @@
-"""Applies the diffs that an assessment prints to copies of the user's files, in memory."""
+"""Applies an assessment's suggested diffs to in-memory copies of the user's files."""
 
 from __future__ import annotations
 

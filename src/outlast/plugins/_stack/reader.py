@@ -1,4 +1,4 @@
-"""Reads the user's files into a stack, and builds the ClusterSpec that describes it."""
+"""Reads the user's deployment files into a ``Stack`` (the hosts and their files), and builds its ClusterSpec."""
 
 from __future__ import annotations
 
@@ -45,14 +45,21 @@ _NOT_SHOWN: Final = (
 
 
 def stack_of(spec: ClusterSpec) -> Stack:
-    """Return a cluster's stack as it was first read, if that is still cached, or else read it. Raises ConfigError."""
+    """Return a cluster's hosts and their files. Raises ConfigError.
+
+    If the files are still cached as they were when `spec` was built, that copy is used. Otherwise, the result shows
+    the files as they are now.
+    """
     section = facts_of(spec)
     known = recall(section["files"], section["patch"], section.get("cluster"), digest=section["digest"])
     return (known or known_stack(spec)).stack
 
 
 def known_stack(spec: ClusterSpec) -> KnownStack:
-    """Return a cluster's stack as its files are now, reading them again if they have changed. Raises ConfigError."""
+    """Return a cluster's hosts and their files as they are on disk now. Raises ConfigError.
+
+    A cached copy is used unless the files have changed.
+    """
     section = facts_of(spec)
     paths, patch, cluster = section["files"], section["patch"], section.get("cluster")
     return recall(paths, patch, cluster) or _read(paths, patch, cluster)
@@ -61,7 +68,7 @@ def known_stack(spec: ClusterSpec) -> KnownStack:
 def read_stack(
     paths: Sequence[str], patch: Mapping[str, str] | None = None, cluster: str | None = None
 ) -> Stack:
-    """Return the stack of the cluster in `paths`, prepared to run in a lab. Raises ConfigError.
+    """Read a cluster's hosts and their files from `paths`, and prepare them to run in a lab. Raises ConfigError.
 
     Args:
         paths: The user's files and directories.
@@ -110,7 +117,11 @@ def read_stack(
 
 
 def _start_with_founder(stack: Stack) -> None:
-    """Move a node that can bootstrap the cluster to the front, because any other Patroni would wait for a leader."""
+    """Make sure that the first Patroni host is able to bootstrap the cluster, reordering the hosts if needed.
+
+    The lab starts that host first. A Patroni that cannot bootstrap would only wait for a leader. The order is kept
+    if the first host has a first-boot script, or if no host can bootstrap.
+    """
     members = Deployment(stack).patroni.members
     nodes = [host for host in stack.hosts if host.name in members]
     founder = next((host for host in nodes if members[host.name].can_bootstrap), None)
@@ -127,8 +138,9 @@ def _start_with_founder(stack: Stack) -> None:
 def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:
     """Give a watchdog device to each host whose Patroni requires one.
 
-    No device is added if the user's files or the collected facts show which hosts have one, unless `patch` is a fix
-    that turns the watchdog on. The steps of such a fix install the device.
+    No device is added if the user's files, or the output of ``outlast collect``, already show which hosts have one.
+    The exception is a `patch` that makes the watchdog required, because the instructions that come with such a fix
+    tell the user to install the device.
     """
     is_stated = stack.observed or any(
         path in host.files for host in stack.hosts for path in ("/dev/watchdog", COLLECTED_PRESET)
@@ -174,7 +186,10 @@ def _note_virtual_addresses(stack: Stack) -> None:
 
 
 def clusters_in(document: Document) -> tuple[ClusterSpec]:
-    """Return the cluster of a cluster file that has the key ``files``. Those paths are relative to the cluster file."""
+    """Return the cluster described by a cluster file that lists the user's deployment files under ``files``.
+
+    The listed paths are relative to the cluster file.
+    """
     sources, cluster = listed_files(document)
     stated = {key: value for key, value in document.data.items() if key != "files"}
     own = stated.get("stack")

@@ -16,7 +16,10 @@ SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
     *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences"),
 )
-"""The keys of a cluster file that the user may still set, because the configuration files do not determine them."""
+"""The keys of a cluster file that the user may set even if the lab runs the user's deployment files as written.
+
+Those files determine the other keys.
+"""
 OWN_BUILDS: Final = ("postgres", "patroni", "etcd")
 """The programs that ``--bin`` can replace."""
 TRAITS: Final = SystemTraits(has_servers=True, routes=(ROUTE,), adapts_sync=True, runs_user_files=True)
@@ -62,7 +65,10 @@ class ReadPortFacts(TypedDict):
 
 
 class SlotCopyFacts(TypedDict):
-    """Patroni's logical slots, the nodes that must have them, and how long the copying may take in a new lab."""
+    """The logical replication slots that Patroni copies to standbys, and the nodes that must have them.
+
+    ``wait_s`` is how long the copying may take in a new lab.
+    """
 
     slots: list[str]
     nodes: list[str]
@@ -70,24 +76,31 @@ class SlotCopyFacts(TypedDict):
 
 
 class StackFacts(TypedDict):
-    """The keys of the ``stack`` section. The user may set only ``cluster``, ``entry`` and ``ignore``.
+    """The ``stack`` section of a cluster file, which holds what Outlast derived from the user's deployment files.
+
+    Only ``cluster``, ``entry`` and ``ignore`` are meant to be set by the user.
 
     Attributes:
-        cluster: The name of the cluster, if the user chose one among those in the files.
+        cluster: The name of the cluster that the user selected from the files. The key is absent if the user
+            selected none.
         patch: The diffs that are applied to the lab's copies of the files, by path. They hold an assessment's fix.
-        gap: The first thing that the files need and the lab lacks, or "".
-        unobserved: What the lab had to assume about the user's hosts, or "".
+        gap: The first difference that may make the cluster fail in the lab although it works in production, or "".
+        unobserved: What ``outlast collect`` did not observe on the user's hosts, so that the lab had to assume it,
+            or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
-        manager: The system of the cluster manager, which selects the log rules.
+        manager: The cluster manager: ``patroni``, ``repmgr``, ``pgpool``, or ``streaming`` if there is none. Among
+            other things, it selects the rules by which logs are interpreted.
         entry: The connection string of the clients' entry point, without a user. It names a database only if a pooler
             has an alias for it.
         read_ports: The facts about each HAProxy read port, by ``HOST:PORT``.
         ignore: The review rules that are turned off.
         names: The IP address of each host name.
-        settings: The effective settings that the rules for failure causes refer to.
+        settings: The effective settings by dotted name, such as ``patroni.ttl``. Outlast uses them to explain why a
+            check failed.
         outage_s: The longest failover that the timeouts allow.
-        outage: The terms that add up to ``outage_s``, as text.
-        failback_s: How long the cluster must stay healthy before it counts as recovered.
+        outage: The delays that add up to ``outage_s``, as text such as "ttl 30 s + loop_wait 10 s".
+        failback_s: How long a proxy or a virtual IP may take to move clients back to a host that has returned. The
+            cluster must stay healthy for this long before it counts as recovered.
     """
 
     files: list[str]

@@ -161,7 +161,11 @@ def translated_cluster(
 
 
 def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[ConfigEditor, list[str]]]:
-    """Return the editors of all files that were read, mounted ones included, in the importers' order."""
+    """Return each editor with the files that it may edit, in the order in which the importers read the formats.
+
+    All files that were read are covered, including those that a Compose file mounts. `stated` has the format that
+    ``--format`` gave, by file.
+    """
     formats = {file: stated.get(file) or format_of(file) for file in list(snapshot.names.values())}
     editors = [
         (editor, files)
@@ -169,14 +173,18 @@ def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[Co
         if (files := [file for file, name in formats.items() if name in editor.formats])
     ]
     editors.sort(key=lambda entry: IMPORTERS[entry[0].formats[0]].rank)
-    # The fallback editor skips files that have their own editor, whose refusals are deliberate. Compose files are the
-    # exception, because their editor knows only a few variables.
+    # LiteralEditor is the fallback. It does not get the files that have their own editor, because it must not make
+    # a change that such an editor refuses on purpose. It does get Compose files, because their editor knows only a
+    # few variables.
     covered = {file for editor, files in editors if "compose" not in editor.formats for file in files}
     return [*editors, (LiteralEditor(), [file for file in formats if file not in covered])]
 
 
 def _origins(imported: Imported) -> dict[Path, list[At]]:
-    """Return the source lines that set each key. Lines that describe a single node are grouped under ``nodes``."""
+    """Return, for each key of the imported cluster, the lines of the user's files that set it.
+
+    The lines that define individual nodes are all listed under the key ``nodes``.
+    """
     origins: dict[Path, list[At]] = {}
     for note in imported.notes:
         if note.key:

@@ -10,7 +10,7 @@ from typing import Final
 from outlast.errors import ConfigError
 
 TLS_KEYS: Final = ("api_ca", "api_cert", "api_key")
-"""The keys of the cluster's file, in the order of the fields of ``ApiTls``."""
+"""The keys in an attached cluster's file that hold the certificate paths, in the order of the fields of ``ApiTls``."""
 
 CA_OPTION: Final = "--api-ca FILE (api_ca in the cluster file)"
 CERT_OPTION: Final = "--api-cert FILE and --api-key FILE (api_cert and api_key in the cluster file)"
@@ -39,12 +39,18 @@ class ApiTls:
         return {key: path for key, path in paths if path}
 
     def relative_to(self, folder: Path) -> ApiTls:
-        """Return a copy with the paths resolved against ``folder``, as later commands run in other directories."""
+        """Return a copy whose paths are absolute, with relative ones resolved against ``folder``.
+
+        This is needed because later commands may run in another working directory.
+        """
         paths = (self.ca, self.cert, self.key)
         return ApiTls(*(path and str((folder / Path(path).expanduser()).absolute()) for path in paths))
 
     def context(self, key_password: str = "") -> ssl.SSLContext:
-        """Return a context that verifies the server and its name. It never prompts. Raises ConfigError."""
+        """Return an SSL context that verifies the server's certificate and host name. Raises ConfigError.
+
+        An encrypted key is opened with ``key_password``. The user is never prompted for it.
+        """
         for key, path in self.keys_given().items():
             if not Path(path).is_file():
                 raise ConfigError(f"file not found: {path}", key=key)

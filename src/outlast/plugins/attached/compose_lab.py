@@ -1,4 +1,6 @@
-"""A Compose project as a lab: attached while running, or started by ``up --compose`` and removed by ``down``.
+"""Uses a Docker Compose project as a lab.
+
+Outlast either attaches to a running project, or starts one with ``up --compose`` and removes it with ``down``.
 
 Before a project is started, the lab directory records the volumes and networks that it already had, so that
 ``down`` keeps them.
@@ -31,9 +33,10 @@ from outlast.timeout_scaling import scaled_deadline_ns
 
 WHOLE_TIMEOUT_S: Final = 120.0
 SETTLED_S: Final = 5.0
-"""How long the same set of servers must stay healthy.
+"""How long the same set of servers must stay healthy before the cluster counts as started.
 
-A standby that is still waiting in its startup script looks like any other container, so more may yet appear.
+More servers may yet appear, because a standby that is still waiting in its startup script cannot be told from an
+unrelated container.
 """
 
 

@@ -23,12 +23,12 @@ class LiveNode:
 
 @dataclass(slots=True)
 class LiveConfiguration:
-    """The configuration that a manager's attachment reads from a running cluster.
+    """The configuration that a cluster manager's plugin has read from a running attached cluster.
 
     Attributes:
         system: The system that a lab would run for this cluster, or "" if no manager was detected.
-        is_certain: Whether the manager itself responded, as opposed to being inferred from traces on the
-            servers.
+        is_certain: True if the manager itself responded. False if Outlast only inferred the manager from what it
+            leaves on the PostgreSQL servers.
         documents: Configuration text for an importer to read, by the importer's name.
         settings: Additional keys for the cluster file.
         sync: The synchronous mode that the manager maintains, if any.

@@ -1,4 +1,7 @@
-"""Reads an attached cluster's configuration to reproduce it in a lab. It is read-only, whatever is allowed."""
+"""Reads an attached cluster's configuration, to reproduce that cluster in a lab.
+
+This never changes the cluster, whatever permissions the user has given.
+"""
 
 from __future__ import annotations
 
@@ -56,18 +59,21 @@ _REPLACED: Final = (
 )
 """The keys for which the running cluster overrides any configuration files that are imported with it."""
 _TRACE: Final = 6
-"""The confidence score for a system that is inferred only from a manager's traces on the servers."""
+"""How strong the evidence for a cluster manager is if it did not respond, but the servers show signs of it.
+
+It is below ``DEFINITE``, so a manager whose own configuration was read takes precedence.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class LiveImporter:
-    """Imports a running cluster's configuration into a draft.
+    """Imports a running cluster's configuration into a ``Draft``, the cluster description that is being built.
 
     It runs after the importers of the user's files, so those files only supply what the cluster does not
     report.
 
     Attributes:
-        surveys: The survey of each node, or None for a node that did not respond.
+        surveys: A snapshot of each server's state, by node name. It is None for a node that did not respond.
         parameters: The primary's values of ``PARAMETERS``.
     """
 
@@ -146,7 +152,8 @@ class LiveImporter:
         for fact in (Fact.NODES, Fact.ROLES):
             draft.evidence.pop(fact, None)
         if len(draft.nodes) == 1 and draft.options.nodes is None:
-            # Keep exactly one node: unlike a single node's configuration file, this describes the entire cluster.
+            # Fix the node count at 1. One node's configuration file may be a part of a larger cluster, but the
+            # running cluster is known to have only this node.
             draft.options = replace(draft.options, nodes=1)
 
     def _take_sync(self, draft: Draft, at: At, names: str) -> None:
@@ -166,7 +173,11 @@ class LiveImporter:
             take_sync(draft, at, "off")
 
     def _differences(self, primary: Survey) -> list[str]:
-        """Return warnings about servers, roles or databases that differ from the lab, where all servers are alike."""
+        """Return warnings about what the lab does not reproduce, because it gives all servers the primary's settings.
+
+        They cover unreachable and delayed standbys, and durability settings that differ by server, role or
+        database.
+        """
         found = []
         for name, survey in self.surveys.items():
             if survey is None:
@@ -246,7 +257,11 @@ async def _observed(cluster: AttachedCluster) -> LiveImporter:
 
 
 async def _find_manager(attached: AttachedSpec, connection: Connection, live: LiveConfiguration) -> None:
-    """Look for a manager that the cluster's file does not name. A proxy counts only if there is no other."""
+    """Look for a cluster manager when the cluster was attached without one.
+
+    A proxy that handles failovers, such as Pgpool-II, is recorded in ``live`` unless another manager was found.
+    Raises ClusterError if the servers show signs of a manager that the cluster should have been attached with.
+    """
     for attachment in ATTACHMENTS.values():
         if not isinstance(attachment, SwitchoverAttachment):
             await attachment.read_configuration(attached.access, connection, live)

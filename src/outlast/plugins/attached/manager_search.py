@@ -1,4 +1,7 @@
-"""Finds the manager of discovered servers, and warns about one that seems to exist but cannot be reached."""
+"""Finds the cluster manager of the servers that are being attached.
+
+It warns if a manager seems to exist but cannot be reached.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ LOG: Final = logging.getLogger(__name__)
 
 
 async def ask_host(address: str, found: Discovered) -> None:
-    """Try each manager on a server's machine, and store the first one's report in ``found``."""
+    """Look for each known cluster manager at ``address``. The first one that answers fills in ``found``."""
     for manager in ATTACHMENTS.values():
         with contextlib.suppress(ClusterError):
             await manager.ask_host(address, found)
@@ -30,7 +33,7 @@ async def ask_host(address: str, found: Discovered) -> None:
 
 
 async def ask_beside_servers(nodes: Sequence[NodeView], found: Discovered) -> None:
-    """Look for a manager on each discovered server's machine, and accept it if it lists that server."""
+    """Look for a cluster manager on each server's machine. Record the first one that lists that server as a member."""
     for node in nodes:
         if not node.port or is_local(node.address):
             continue
@@ -63,7 +66,10 @@ async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
 
 
 async def _sign_of_manager(dsn: str, unreachable: str) -> str:
-    """Return a message that names the manager whose traces a server shows, and how to reach it, or ""."""
+    """Return a message if a query on the server suggests that a known cluster manager runs it, or else "".
+
+    The message names the manager, and explains how to let Outlast reach it.
+    """
     with contextlib.suppress(psycopg.Error, OSError):
         connecting = open_connection(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:

@@ -47,13 +47,13 @@ from outlast.plugins.attached.managers import (
 from outlast.plugins.attached.platforms import PLATFORMS
 
 ATTACHED: Final = "attached"
-"""The name of both the system and the runtime of attached clusters."""
+"""The name under which attached clusters are registered, both as a ``system`` and as a kind of lab (a runtime)."""
 
 ATTACHED_NAME: Final = "attached.json"
 """The file in a lab's folder that holds the AttachedSpec."""
 
 LOAD_NAME: Final = "outlast_load"
-"""The name of the workload's schema, of the role that owns it, and the application_name of its clients."""
+"""The name of the workload's schema and of the role that owns it. The clients also use it as application_name."""
 
 GRANTS: Final[Mapping[str, str]] = {
     "load": f"clients write to the schema {LOAD_NAME}, which is dropped afterwards",
@@ -62,7 +62,7 @@ GRANTS: Final[Mapping[str, str]] = {
 """The actions that the user can allow on an attached cluster, besides ``faults=NAME``."""
 
 ALL_FAULTS: Final = "faults=all"
-"""The permission for switchovers and the offered faults.
+"""The permission for switchovers, and for the faults that Outlast can inject without commands from the user.
 
 It does not include ``shared=HOST``, or the Kubernetes faults that must be allowed by name.
 """
@@ -94,13 +94,16 @@ OFFERED_FAULTS: Final = (
     "process_kill",
     "process_pause",
 )
-"""Faults that need no hook."""
+"""The faults that Outlast can inject into an attached cluster without a hook (commands that the user supplies)."""
 
 OBSERVED: Final = "observed: "
-"""The prefix of the reasons in ``shared`` that Outlast wrote. They are replaced when the host is observed again."""
+"""The prefix that marks a reason in ``AttachedHost.shared`` as written by Outlast, and not by the user.
+
+Such entries are replaced when Outlast inspects the host again.
+"""
 
 _UNIT_FAULTS: Final = ("host_shutdown", "service_stop")
-"""Further faults that need no hook, if ``hosts`` lists systemd units."""
+"""The faults that are available in addition to ``OFFERED_FAULTS`` if the cluster's ``hosts`` list systemd units."""
 
 DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
 
@@ -218,7 +221,7 @@ class SafetyLimits:
     """The limits on a run. None means no limit.
 
     Attributes:
-        rate_per_s: The rate of each workload.
+        rate_per_s: The most operations per second for each workload.
         operations: The number of acknowledged operations across all workloads.
         disk_mb: The size of the workload's schema.
         nodes: How many nodes may be down at once, including those that are already unhealthy.
@@ -235,7 +238,10 @@ class SafetyLimits:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class FaultHook:
-    """A fault defined by three user commands, in which ``{node}`` and ``{host}`` are replaced with the target."""
+    """A fault defined by the user's commands: one injects it, one proves that it took effect, and one heals it.
+
+    In each command, ``{node}`` is replaced with the target's name, and ``{host}`` with its address.
+    """
 
     inject: _Argv
     prove: _Argv
@@ -310,7 +316,7 @@ class AttachedHost:
     shared: Mapping[Line, Line] = Field(default_factory=dict)
 
     def with_observed(self, shared: Mapping[str, str]) -> AttachedHost:
-        """Return a copy with new observations in ``shared``. The entries that the user wrote are kept."""
+        """Return a copy in which ``shared`` replaces the entries that Outlast wrote. The user's entries are kept."""
         stated = {program: why for program, why in self.shared.items() if not why.startswith(OBSERVED)}
         return replace(self, shared={**shared, **stated})
 
@@ -320,33 +326,39 @@ class AttachedSpec:
     """The description of a user's own cluster. Invalid values raise pydantic.ValidationError.
 
     Attributes:
-        monitor: The connection string of the manager's monitor.
-        compose: The Docker Compose project that the cluster runs in, whose containers hold its passwords.
+        monitor: The connection string of the manager's monitor node, such as pg_auto_failover's, or "".
+        compose: The Docker Compose project that the cluster runs in, or "". The passwords are read from its
+            containers.
         hosts: Every machine, including the nodes'. It is empty if the cluster was attached by a DSN or a URL.
-        system_id: The PostgreSQL system identifier, which is pinned when the cluster is attached.
-        scope: The manager's name for the cluster, pinned like ``system_id``.
+        system_id: The PostgreSQL system identifier. It is recorded when the cluster is attached, so that Outlast
+            can later verify that it reaches the same cluster.
+        scope: The name that the manager uses for the cluster. Like ``system_id``, it is recorded when the cluster
+            is attached, and verified later.
         api_ca: The CA file for the manager's API. ``api_cert`` and ``api_key`` are the client certificate and its key.
             See ``ApiTls``.
         user: The database user, or "" for libpq's default.
-        borrows_password: Whether each command reads the superuser's password from Patroni's configuration on
-            the hosts. libpq's own passwords come first.
+        borrows_password: Whether each Outlast command reads the superuser's password from Patroni's configuration
+            on the hosts. A password that libpq finds by itself, such as in ~/.pgpass, takes precedence.
         connection: Additional libpq parameters for every server.
         clients: The connection string that workload clients use instead of a list of all nodes, for example
             that of a balancer.
-        client_machines: The machines from which clients connect, each ``LOCAL`` or a ``via`` value. A list
-            under ``clients`` means the same.
+        client_machines: The machines from which the workload's clients connect. Each is ``LOCAL``, or a way to run
+            commands on a machine, as in ``AttachedHost.via``. In the file, this list may also be given under
+            ``clients``.
         sync: The synchronous mode, as it was last read from the servers and the manager.
         outage_s: The longest outage that the manager's timeouts allow.
         allow: The actions that are permitted.
         dcs: The addresses at which the nodes reach the etcd members or the monitor.
         start: The command that starts a node's manager on its machine, or its server if there is no manager.
-        sudo: Whether agents are started with sudo. ``python`` and ``ssh_options`` also control how they start.
-        hooks: The user's hooks, by the name of the fault that each replaces.
+        sudo: Whether Outlast uses sudo to start its agent, the helper process that it runs on each machine.
+            ``python`` is the agent's interpreter, and ``ssh_options`` are extra arguments for ssh.
+        hooks: The user's own commands for injecting, proving and healing faults, by fault name. They are used
+            instead of any built-in fault of that name.
         command_timeout_s: The timeout of ``start`` and of hooks.
     """
 
     platform: ClassVar[str] = ""
-    """The name of the ``Platform`` that defines this subclass, or ""."""
+    """The name of the platform plugin, such as Kubernetes, that defines a subclass. It is "" in this base class."""
     no_answer_hint: ClassVar[str] = "correct host, port and user in the file, then run outlast attach FILE"
 
     name: Name
@@ -436,7 +448,7 @@ class AttachedSpec:
 
     @property
     def offered_faults(self) -> tuple[str, ...]:
-        """The faults that need no hook."""
+        """The faults that Outlast can inject into this cluster without a hook (commands that the user supplies)."""
         has_units = any(unit for host in self.hosts for unit in host.units.values())
         return (*OFFERED_FAULTS, *_UNIT_FAULTS) if has_units else OFFERED_FAULTS
 
@@ -453,7 +465,11 @@ class AttachedSpec:
 
     @property
     def dcs_hosts(self) -> tuple[str, ...]:
-        """The machines that run a DCS member. A Consul host counts only if ``dcs`` lists it, unless none is listed."""
+        """The machines that run a DCS member.
+
+        A machine that runs Consul may be only a client, so it counts only if ``dcs`` lists its address. If that
+        leaves no machine at all, every Consul machine counts.
+        """
         hosts = [host for host in self.hosts if not host.units.keys().isdisjoint(DCS_PROGRAMS)]
         listed = {member.partition(":")[0] for member in self.dcs}
         servers = [host for host in hosts if "consul" not in host.units or host.address in listed]
@@ -475,7 +491,7 @@ class AttachedSpec:
 
     @property
     def attachment(self) -> SwitchoverAttachment | None:
-        """The attachment plugin of the cluster's manager, or None if there is no manager."""
+        """The plugin through which Outlast talks to the cluster's manager, or None if there is no manager."""
         found = None if self.manager == NO_MANAGER else ATTACHMENTS[self.manager]
         return found if isinstance(found, SwitchoverAttachment) else None
 
@@ -498,7 +514,10 @@ class AttachedSpec:
 
     @property
     def secrets(self) -> HostSecrets | None:
-        """The logins on the SSH hosts that run this cluster's Patroni, or None if there are no such hosts."""
+        """The object that reads passwords from Patroni's configuration on the nodes, over SSH.
+
+        It is None if no node's host both runs Patroni and is reached by SSH.
+        """
         nodes = {node.name for node in self.nodes}
         hosts = tuple(
             (self.machine_access(host.name), host.units["patroni"])
@@ -556,7 +575,7 @@ class AttachedSpec:
         )
 
     def cluster(self) -> ClusterSpec:
-        """Return the ``ClusterSpec`` that runs and reports use. It has the nodes' names but not their addresses."""
+        """Return this cluster as a ``ClusterSpec``, for use in runs and reports. It has no node addresses."""
         nodes = tuple(
             NodeSpec(name=node.name, role="standby" if at else "primary")
             for at, node in enumerate(self.nodes)
@@ -569,7 +588,8 @@ class AttachedSpec:
             dcs=tuple(NodeSpec(name=name) for name in self.dcs_hosts),
             services=tuple(ServiceSpec(name=name, kind="host") for name in others),
             sync="off" if self.sync == "unknown" else self.sync,
-            # This name is only a label, so it is made valid for a lab. Connections use the real name.
+            # ClusterSpec restricts database names, so adapt this one. It is only a label here, because connections
+            # use the real name.
             database=as_name(self.database).replace("template1", "template-1"),
             user=LOAD_NAME,
         )
@@ -581,7 +601,10 @@ def attached(lab: Lab) -> AttachedSpec:
 
 
 def validated(document: Document) -> AttachedSpec:
-    """Return the cluster that a file describes, with its platform's section if it has one. Raises ConfigError."""
+    """Return the attached cluster that a file describes. Raises ConfigError.
+
+    If the file has a section for a platform, such as Kubernetes, the result is that platform's subclass.
+    """
     unknown = [key for key in document.data if key not in settings_of(AttachedSpec)]
     platform = next((PLATFORMS[key] for key in unknown if key in PLATFORMS), None)
     return validate(platform.spec_type if platform else AttachedSpec, document)

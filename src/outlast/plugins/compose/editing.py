@@ -25,7 +25,7 @@ class ComposeEditor(ConfigEditor):
     formats = ("compose",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Set the number of synchronous standbys."""
+        """Yield the Compose files with the number and the mode of synchronous standbys set, if ``sync`` has changed."""
         if change.changes_sync:
             spec = change.after
             variables: dict[str, JsonValue] = {
@@ -39,7 +39,10 @@ class ComposeEditor(ConfigEditor):
                 yield with_variables(sources, change, variables)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Return the steps that apply the change, and a check: an existing data directory may keep its settings."""
+        """Return the steps that apply the change and verify it.
+
+        The verification is needed because an existing data directory may keep its old settings.
+        """
         return [RECREATE, "Check the result on the primary: SHOW synchronous_standby_names;"]
 
 

@@ -1,7 +1,7 @@
 """Rules that compare a file with the rest of its host.
 
-These rules need the files to be arranged in one directory per host, because loose files do not show what else
-a host has.
+These rules apply only if the files are arranged in one directory per host. Otherwise, it is not known what else a
+host has.
 """
 
 from __future__ import annotations
@@ -68,7 +68,8 @@ def _interfaces(deployment: Deployment, host: StackHost) -> Iterator[FileSetting
 def check_virtual_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report a virtual address that equals the main address of its host.
 
-    Secondary addresses are ignored, because one of them may be the virtual address that the host was holding.
+    The host's other addresses are ignored, because the host may have held the virtual address when they were
+    recorded.
     """
     for host in _hosts(deployment):
         for address in _virtual_addresses(deployment, host):
@@ -127,7 +128,8 @@ def check_scripts(deployment: Deployment) -> Iterator[Problem]:
         paths = [path for path, file in host.files.items() if file.origin and file.content.startswith(b"#!")]
         scripts = {posixpath.basename(path): path for path in paths}
         for call in deployment.script_calls:
-            # A unit or a script often wraps a packaged program of the same name.
+            # Skip calls of packaged programs, because the user's script often has the same name as the program that
+            # it wraps.
             if call.host is host and call.at.text not in host.files and not _is_packaged(call):
                 for name in get_close_matches(posixpath.basename(call.at.text), scripts, n=1, cutoff=0.8):
                     yield Problem(call.at, {"right": scripts[name]})

@@ -1,4 +1,4 @@
-"""Groups loose files, which are not arranged in one directory per host, into clusters."""
+"""Groups configuration files into clusters when the user has not arranged them in one directory per host."""
 
 from __future__ import annotations
 
@@ -36,14 +36,18 @@ if TYPE_CHECKING:
 
 Projects = dict[FoundFile, list["ComposeService"]]
 _POSTGRES_KINDS: Final = ("postgresql", "pg_hba", "pgbouncer", "patronictl", "vip-manager")
-"""The formats that are reviewed even without a cluster."""
+"""The file formats that are reviewed even if the file belongs to no cluster."""
 _NODE_KEYS: Final = frozenset(
     {"scope", "namespace", "name", "restapi", "bootstrap", "postgresql", "etcd", "etcd3"}
 )
 
 
 def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], LooseCluster]:
-    """Return the clusters among the loose files, and the files that are reviewed by themselves. Raises ConfigError."""
+    """Group the files that are not arranged by host into clusters. Raises ConfigError.
+
+    Returns the clusters, and a ``LooseCluster`` without members for the files that belong to no cluster but are
+    still reviewed.
+    """
     found = _without_link_targets(recognise_files(listing.loose), listing)
     twins = _unused_twins(found)
     found = [file for file in found if file.path not in twins]
@@ -78,9 +82,10 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
 def _with_fragments(
     found: Sequence[FoundFile], listed: Sequence[ListedFile]
 ) -> tuple[list[FoundFile], list[ListedFile]]:
-    """Return ``found`` and ``listed`` with each directory that Patroni merges reduced to its first file.
+    """Return ``found`` and ``listed`` with only the first file of each Patroni configuration directory.
 
-    The other files of the directory become the ``fragments`` of that first file.
+    Patroni merges the files of such a directory into one configuration, so the other files become the ``fragments``
+    of the first.
     """
     by_path = {file.path: file for file in found}
     firsts = find_fragmented(listed, by_path)
@@ -99,10 +104,10 @@ def _without_link_targets(found: list[FoundFile], listing: FileListing) -> list[
 
 
 def _unused_twins(found: Sequence[FoundFile]) -> set[str]:
-    """Return the paths to ignore where both a file and its rendered copy exist.
+    """Return the paths to ignore where a file also has a copy with its variables filled in, such as ``NAME.rendered``.
 
-    The original is ignored, unless Compose projects run the program and none of them mentions the copy. In
-    that case, the copy is ignored.
+    Normally the original is ignored. The copy is ignored instead if Compose files mention the file's program, but
+    none of them mentions the copy.
     """
     usable = {file.path: file for file in found if file.kind and not file.is_template}
     projects = [file for file in usable.values() if file.kind == "compose"]
@@ -126,7 +131,11 @@ def _is_manager(file: FoundFile) -> bool:
 
 
 def _each_once(files: Sequence[FoundFile]) -> list[FoundFile]:
-    """Drop the symlinks to other files in the list. A symlink that has fragments is a separate node, and is kept."""
+    """Drop the symlinks that point to other files in the list.
+
+    A symlink is kept if Patroni merges it with other files (its ``fragments``), because together they configure a
+    separate node.
+    """
     regular = {file.real_path for file in files if file.listed.is_regular}
     return [
         file for file in files if file.listed.is_regular or file.fragments or file.real_path not in regular
@@ -144,12 +153,16 @@ def _read_projects(files: Sequence[FoundFile], managers: Sequence[FoundFile]) ->
 
 
 def _members(managers: Sequence[FoundFile], projects: Projects) -> Iterator[ClusterMember]:
-    """Yield one member for each container that runs a manager's file, and one for each remaining file."""
+    """Yield a cluster member for each container that uses a manager's configuration file.
+
+    Also yield a member for each such file that no container uses.
+    """
     project_of: dict[tuple[FoundFile, tuple[str, ...]], FoundFile] = {}
     for compose, services in projects.items():
         for service in services:
             for file in service.managers:
-                # Another Compose file in the same directory is an override or a variant.
+                # Count a file only for the first Compose file of a directory that uses it. Any other Compose file
+                # there is an override or a variant, and describes the same containers.
                 if project_of.setdefault((file, compose.listed.parts[:-1]), compose) is compose:
                     member = read_member(file, service.variables)
                     hosts = member.hosts if file.kind == "pgpool" else member.hosts | service.hosts
@@ -169,7 +182,10 @@ def _members(managers: Sequence[FoundFile], projects: Projects) -> Iterator[Clus
 def _group(
     managers: Sequence[FoundFile], projects: Projects, usable: Sequence[FoundFile]
 ) -> list[LooseCluster]:
-    """Return the clusters with their managers' files. In front of another manager, Pgpool-II is only a proxy."""
+    """Group the cluster managers' configuration files into clusters.
+
+    A Pgpool-II in front of nodes that Patroni or repmgr manages is only a proxy, so its file joins their cluster.
+    """
     members, backends = list(_members(managers, projects)), backend_hosts(usable)
     nodes = [member for member in members if member.file.kind != "pgpool"]
     clusters = [LooseCluster(group) for group in group_members(nodes, backends)]
@@ -190,8 +206,8 @@ def _group(
 def _behind_pgpool(pooler: ClusterMember, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
     closest = closest_clusters(pooler.file.listed, clusters)
     named = served_by(pooler.file, [cluster.members for cluster in closest])
-    # A host name may refer to any IP address, so a mismatch rules out a cluster only if both sides use
-    # addresses.
+    # A nearby cluster may be behind this Pgpool-II even if their hosts do not match, because a host name may refer
+    # to any IP address. A mismatch rules the cluster out only if both sides use only IP addresses.
     comparable = [cluster for cluster in closest if _has_only_addresses([pooler, *cluster.members])]
     near = [cluster for cluster in near_owners(pooler.file, clusters) if cluster not in comparable]
     return [cluster for cluster in closest if cluster.members in named] or near
@@ -209,7 +225,7 @@ def _add_project(
     finder: CompanionFinder,
     usable: Sequence[FoundFile],
 ) -> None:
-    """Add a Compose file and its containers' input files to the clusters whose nodes or DCS the project runs."""
+    """Add a Compose file to each cluster whose nodes or DCS it runs, with the files that its containers use."""
     runs = {file for service in services for file in service.managers}
     owners = [cluster for cluster in clusters if _is_started_by(cluster, compose, runs)]
     if not runs:
@@ -247,7 +263,10 @@ def _is_supported_by(cluster: LooseCluster, services: Sequence[ComposeService]) 
 def _add_damaged_peers(
     cluster: LooseCluster, listed: Sequence[ListedFile], found: dict[str, FoundFile]
 ) -> None:
-    """Add the unrecognised files that are named like the cluster's node files, such as ``db3.yml``."""
+    """Add, as unreadable, the unrecognised files whose names match those of the cluster's node files.
+
+    For example, ``db3.yml`` next to ``db1.yml`` and ``db2.yml`` is probably a node's damaged file.
+    """
     series: dict[str, list[ClusterMember]] = defaultdict(list)
     for member in cluster.members:
         series[without_numbers(member.file.listed.parts)].append(member)
@@ -276,8 +295,8 @@ def _as_damaged(file: FoundFile) -> FoundFile | None:
 def _add_unusable(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> list[FoundFile]:
     """Add templates, empty files and unreadable files to the clusters whose files they appear to be.
 
-    Returns the unreadable files that have no cluster, if they are named like a manager's file or the user
-    named them.
+    Returns those unreadable files that belong to no cluster but still matter: the files whose name suggests a
+    cluster manager's configuration, and the files that the user passed directly.
     """
     unowned = []
     for file in files:
@@ -300,7 +319,11 @@ def _paths(cluster: LooseCluster) -> set[str]:
 
 
 def _strays(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> LooseCluster:
-    """Return the files without a cluster that are clearly about PostgreSQL, or that the user named."""
+    """Return the files that belong to no cluster but are still reviewed.
+
+    These are the files that are clearly about PostgreSQL, the configuration files that the user passed directly,
+    and the unrecognised files that may be a node's damaged configuration.
+    """
     used = {file.real_path for cluster in clusters for file in (*cluster.files, *cluster.unreadable)}
     strays = LooseCluster([])
     for file in files:

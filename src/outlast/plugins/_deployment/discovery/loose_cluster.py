@@ -1,4 +1,4 @@
-"""A cluster found among loose files, with the heuristics for which directories belong to it."""
+"""A cluster found among files that are not arranged by host, with heuristics for which other files belong to it."""
 
 from __future__ import annotations
 
@@ -39,9 +39,11 @@ class LooseCluster:
     mounted: set[str] = field(default_factory=set)
 
     def add(self, file: FoundFile) -> None:
-        """Add a file and its fragments, unless the cluster already has the file under any path.
+        """Add a file, unless the cluster already has it under any path.
 
-        Links to a shared fragment are not deduplicated, because each node needs its own link.
+        Also add its fragments, which are the other files in a directory that Patroni merges into one configuration.
+
+        Several symlinks to one fragment are all kept, because each node needs its own link.
         """
         files = self.unreadable if file.problem else self.files
         is_part = bool(file.fragments) or file.kind == PATRONI_FRAGMENT
@@ -51,7 +53,11 @@ class LooseCluster:
             self.add(fragment)
 
     def container_variables(self) -> dict[str, list[FileSetting]]:
-        """Return, for each file that containers run, the variables that have the same value in all of them."""
+        """Return the environment variables that apply to each node's configuration file, by the path of that file.
+
+        If several containers use a file, a variable is included only if it has the same value in all of them.
+        Variables that a script or a unit may change are left out.
+        """
         by_file: dict[str, list[Mapping[str, FileSetting]]] = {}
         for member in self.members:
             by_file.setdefault(member.file.path, []).append(member.variables)
@@ -66,7 +72,11 @@ class LooseCluster:
         return shared
 
     def certain_files(self) -> set[str]:
-        """Return the real paths of the files that certainly run together, and that no script is known to change."""
+        """Return the real paths of the files that certainly belong to this cluster.
+
+        The set is empty if the cluster has a setup script, which may change the files. It is also empty if the
+        members' files may be alternatives for the same node.
+        """
         if self.has("setup") or not is_certain_group(self.members):
             return set()
         files = (file for member in self.members for file in (member.file, *member.file.fragments))
@@ -98,11 +108,11 @@ class LooseCluster:
         return bool(named and self._environments) and not named & self._environments
 
     def closeness(self, file: ListedFile) -> int:
-        """Return how many directories a file has in common with the nearest member."""
+        """Return the most leading directories that a file's path shares with the path of any member's file."""
         return max(shared_depth(file.parts[:-1], member.directory) for member in self.members)
 
     def is_beside(self, file: ListedFile) -> bool:
-        """Return whether a file is in the directory of a member."""
+        """Return whether a file is in the same directory as the configuration file of one of the cluster's members."""
         return any(member.directory == file.parts[:-1] for member in self.members)
 
     def is_near(self, file: ListedFile) -> bool:
@@ -114,7 +124,8 @@ class LooseCluster:
         depth = self.closeness(file)
         if not are_usual_directories(file.parts[depth:-1], self._words):
             return False
-        # A file above prod/ and staging/ may serve both.
+        # Ignore environment names on the way down to a member, because a file above prod/ and staging/ may serve
+        # both.
         ways = (member.directory[depth:] for member in self.members)
         return any(
             are_usual_directories([name for name in way if not environments_in([name])], self._words)
@@ -123,6 +134,6 @@ class LooseCluster:
 
 
 def closest_clusters(file: ListedFile, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
-    """Return the clusters whose members lie closest to a file."""
+    """Return the clusters whose members' configuration files are closest to ``file`` in the directory tree."""
     possible = [cluster for cluster in clusters if not cluster.excludes(file)]
     return best_of(possible, lambda cluster: (cluster.closeness(file),))

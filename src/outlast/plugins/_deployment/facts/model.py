@@ -1,4 +1,7 @@
-"""What was observed on a cluster's hosts, and its file format. No fact holds a password."""
+"""Defines the facts that ``outlast collect`` observes on a cluster's running hosts, and the file that stores them.
+
+No fact holds a password.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +69,7 @@ class ProcessFact:
         files: The configuration files that it reads.
         changed_files: The files that were changed after the process started, or after HAProxy's last reload.
         version: The version that the running program reports, or "".
-        dialled_ports: The ports on other hosts that its configuration names.
+        dialled_ports: The ports that the process connects to on other hosts, according to its configuration.
         is_suspended: Whether a signal has stopped the process. systemd still reports its unit as active.
     """
 
@@ -192,7 +195,7 @@ class SessionFact:
 
 @dataclass(slots=True)
 class PooledServer:
-    """A database for which PgBouncer connects to its own host."""
+    """A PgBouncer database entry whose PostgreSQL server is on the same host as PgBouncer."""
 
     database: str
     port: int
@@ -229,9 +232,9 @@ class ServerFact:
     Attributes:
         settings: The running values of the parameters that decide durability.
         application_roles: The roles other than superusers that have sessions, the busiest first.
-        is_receiving: Whether a standby streams from its upstream.
+        is_receiving: Whether the server is a standby that streams WAL from its upstream server.
         free_bytes: The free space for the data directory or for the WAL, whichever has less.
-        rejected_lines: The places in its configuration files that it cannot parse or apply, as ``FILE:LINE``.
+        rejected_lines: The configuration lines that the server cannot parse or apply, each as ``FILE:LINE``.
         altered_standby_names: What ALTER SYSTEM has set synchronous_standby_names to, or None.
         client_addresses: Where the sessions of roles other than superusers come from.
     """
@@ -273,11 +276,12 @@ class ManagerFact:
     """What Patroni or repmgr reports about one node.
 
     Attributes:
-        barred_by: Why the node is never promoted, such as its tag, or "".
+        barred_by: Why the node is never promoted, such as a Patroni tag or a repmgr priority of 0. It is "" if
+            nothing prevents a promotion.
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
         lacks_sync_standby: Whether Patroni is in synchronous mode while the DCS names no synchronous standby.
         members: The names of Patroni's members in the DCS.
-        locations: repmgr's registered location of each active node, by its name.
+        locations: The ``location`` that each active node has registered with repmgr, by node name.
         sync_members: The members that the DCS lists as synchronous.
     """
 
@@ -297,7 +301,7 @@ class ManagerFact:
 
 @dataclass(slots=True)
 class QuorumFact:
-    """The voting members of etcd, and how many of them one member reaches, including itself.
+    """How many voting members etcd has, and how many of them one member can reach, counting itself.
 
     Attributes:
         alarms: The active alarms, such as NOSPACE. etcd refuses writes while an alarm is active.
@@ -310,10 +314,10 @@ class QuorumFact:
 
 @dataclass(slots=True)
 class DisabledRoute:
-    """A server or a database that a running proxy has taken out of use.
+    """A server, a frontend or a database that a running proxy has taken out of use.
 
     Attributes:
-        state: The state as the proxy reports it.
+        state: The state, worded for messages, such as "paused" or "the state MAINT".
     """
 
     program: str
@@ -340,23 +344,24 @@ class ObservedHost:
     """Everything that was observed on one host.
 
     Attributes:
-        addresses: The host's IPv4 addresses, each with its prefix.
+        addresses: The host's IPv4 addresses, each with its prefix length, such as ``10.0.0.5/24``.
         virtual_addresses: The addresses that the host's keepalived may hold.
         unlike_pooler_users: The users of the primary's PgBouncer that are missing from this host's PgBouncer
             or have a different password there.
-        stale_pooler_users: The users whose password in PgBouncer's auth_file is not the one that the server
-            has.
+        stale_pooler_users: The users whose password in PgBouncer's auth_file differs from their password in
+            PostgreSQL.
         pooler_commit_modes: The values of synchronous_commit that PgBouncer's ``connect_query`` sets, by
             database.
-        dead_backends: HAProxy's backends for writes that have no server up.
-        faulted_instances: keepalived's instances that cannot take their address.
+        dead_backends: The HAProxy backends that are meant for writes and have no server up.
+        faulted_instances: keepalived's VRRP instances that are in the FAULT state, and so cannot take their virtual
+            address.
         unlogged_table: The name of one unlogged table on the primary, or "".
         member_name: The node's name in Patroni or repmgr, or "".
         changed_at_runtime: The settings whose running values differ from the file, by program.
-        misresolved_names: The other hosts' names that its services use, and that resolve to a wrong address
-            on this host.
-        missing_libraries: The libraries that are not installed, although PostgreSQL preloads them or a
-            function needs them.
+        misresolved_names: The names of other hosts that resolve to a wrong address on this host, each with that
+            address. Only the names that this host's services use are checked.
+        missing_libraries: The libraries that PostgreSQL preloads or that an SQL function needs, but that are not
+            installed.
         unobserved: What could not be observed.
     """
 
@@ -416,7 +421,7 @@ class ObservedHost:
         return {listener.port for process in self.processes for listener in process.listeners}
 
     def runs(self, *programs: str) -> bool:
-        """Return whether one of some programs was running."""
+        """Return whether any of ``programs`` was running on the host."""
         return any(process.program in programs for process in self.processes) or any(
             unit.program in programs and unit.state == "running" for unit in self.units
         )

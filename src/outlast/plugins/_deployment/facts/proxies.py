@@ -1,4 +1,4 @@
-"""Asks the running proxies which servers they have taken out of use, which their files do not show."""
+"""Asks the running proxies which servers they have taken out of use. Configuration files do not show this."""
 
 from __future__ import annotations
 
@@ -107,7 +107,10 @@ def _note_backend(host: LiveHost, rows: list[dict[str, str]]) -> None:
 
 
 async def observe_pgbouncer(host: LiveHost, pgbouncer: LiveService) -> None:
-    """Record the databases that are paused or disabled. PgBouncer's own user needs no password on its socket."""
+    """Record PgBouncer's paused and disabled databases, the limits changed at run time, and some database options.
+
+    The admin console is queried as the user ``pgbouncer``, which needs no password on the Unix socket.
+    """
     subject, pooler = "the state of PgBouncer's databases", pgbouncer.pgbouncer
     for database in pooler.databases.values():
         if database.commit_mode:
@@ -200,6 +203,7 @@ def vrrp_states(log: str, instances: Sequence[str]) -> dict[str, str]:
     current = log.rpartition("Starting Keepalived")[2]
     states = dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", current))
     if not states and re.search(r"VRRP_Script\(.*\) (failed|timed)", current):
-        # An instance that starts in the FAULT state does not log that state.
+        # A check script failed and no state was logged. Assume FAULT, because an instance that starts in that state
+        # does not log it.
         return dict.fromkeys(instances, "FAULT")
     return states

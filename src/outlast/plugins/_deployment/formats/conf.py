@@ -1,7 +1,8 @@
 """Parses and edits the ``name = value`` lines of postgresql.conf, repmgr.conf and pgpool.conf.
 
-``kind`` is ``postgresql``, ``repmgr`` or ``pgpool``. repmgr 5 has a copy of PostgreSQL's scanner. Pgpool-II keeps a
-string's backslashes, and has no doubled quotes. Sources: guc-file.l, configfile-scan.l and pool_config.l.
+The parameter ``kind`` selects the syntax: ``postgresql``, ``repmgr`` or ``pgpool``. The first two are the same,
+because repmgr 5 has a copy of PostgreSQL's scanner. In a quoted string, Pgpool-II keeps the backslashes, and does
+not read ``''`` as a quote. Sources: guc-file.l, configfile-scan.l and pool_config.l.
 """
 
 from __future__ import annotations
@@ -47,9 +48,9 @@ class ConfLine:
         key: The setting's name as it is written, or "" if the line has none.
         value: The value without quotes and escapes, or None if the value cannot be parsed.
         span: Where the value is in the line, with its quotes.
-        error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. A line
-            that only lacks quotes, as repmgr 4 allowed, still has a value. Pgpool-II accepts some of these
-            lines.
+        error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. If the only
+            error is that the value lacks quotes, which repmgr 4 allowed, ``value`` is still set. Pgpool-II accepts
+            some lines that have an error here.
     """
 
     number: int
@@ -83,7 +84,7 @@ def is_conf(text: str) -> bool:
 def pgpool_refuses(line: str) -> bool:
     """Return whether Pgpool-II reports a syntax error for a line.
 
-    Its parser accepts any token as a value, and then expects the next token to be a name.
+    Pgpool-II's parser accepts any token as a value, and then expects the next token to be a setting's name.
     """
     tokens = (found[0] for found in _PGPOOL_TOKEN.finditer(line) if not found[0].startswith("#"))
     for name in tokens:
@@ -125,7 +126,7 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 
 def has_placeholder(text: str) -> bool:
-    """Return whether a line or a value may be completed by a script before its program reads it."""
+    """Return whether a text seems to hold a placeholder, such as ``$HOST``, that a script fills in later."""
     return _PLACEHOLDER.search(text) is not None
 
 

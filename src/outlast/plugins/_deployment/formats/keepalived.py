@@ -1,7 +1,8 @@
 """Parses and edits keepalived.conf. Source: keepalived's lib/parser.c, and keepalived.conf(5).
 
-Includes, ``@host`` conditions and ``$NAME=value`` definitions are applied. ``~SEQ``, ``~LST`` and definitions of
-several lines are not. A block that uses one, or that includes a missing file, is marked as incomplete.
+The parser applies includes, ``@host`` conditions and ``$NAME=value`` definitions. It does not expand ``~SEQ``,
+``~LST`` or multi-line definitions. A block that uses one of these three, or that includes a missing file, is marked
+as incomplete.
 """
 
 from __future__ import annotations
@@ -84,7 +85,8 @@ def parse_keepalived(
     """
     parser = _KeepalivedParser(paths, read, host_id, [KeepalivedStatement((), read(path).file, 1)])
     parser.add_file(path)
-    # No condition names this host, so keepalived may know the host by another name.
+    # If no condition names this host, keepalived may know the host by another name. It is then unknown which
+    # conditional lines apply.
     if host_id not in parser.named_hosts:
         for block in parser.conditional_blocks:
             block.is_complete = False
@@ -169,7 +171,7 @@ class _KeepalivedParser:
 
     def _open_block(self, file: str, number: int) -> None:
         siblings = self.open_blocks[-1].block
-        # The block's keyword was on a line that the parser skipped.
+        # If no statement is waiting for this block, its keyword was on a line that the parser skipped.
         if not siblings or siblings[-1].brace_line:
             self.open_blocks[-1].is_complete = False
             siblings.append(KeepalivedStatement(("",), file, number))
@@ -194,7 +196,7 @@ def _without_comment(line: str) -> str:
 
 
 def with_argument(text: str, line: int, keyword: str, value: str) -> str:
-    """Return the text with another value for a keyword on a line. A ``$NAME`` is left alone."""
+    """Return the text with the argument of ``keyword`` on a line set to ``value``, unless that is a ``$NAME``."""
     lines = text.split("\n")
     pattern = rf'(?<![^\s{{])({re.escape(keyword)}\s+)(?:"[^"]*"|[^\s${{}}#!]+)'
     lines[line - 1] = re.sub(pattern, lambda old: old[1] + value, lines[line - 1], count=1)
@@ -217,7 +219,11 @@ def with_first_statement(text: str, owner: KeepalivedStatement, statement: str) 
 
 
 def with_block_above(text: str, moved: KeepalivedStatement, other: KeepalivedStatement) -> str:
-    """Return the text with a block moved above an earlier one, unless either shares a line with something else."""
+    """Return the text with the block ``moved`` placed directly above the earlier block ``other``.
+
+    The text is unchanged if the blocks are in different files, if either starts in the middle of a line, or if
+    another statement follows ``moved`` on its last line.
+    """
     if moved.file != other.file or not 0 < other.end_line < moved.line <= moved.end_line:
         return text
     lines = text.split("\n")

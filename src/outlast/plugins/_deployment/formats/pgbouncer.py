@@ -1,6 +1,7 @@
 """Parses and edits pgbouncer.ini. Source: libusual's cfparser.c, and PgBouncer's loader.c.
 
-A comment takes a whole line. A value reaches to the end of its line, with any quotes, ``;`` or ``#``.
+A comment must be on a line of its own. A value runs to the end of its line, and any quotes, ``;`` or ``#`` are part
+of it.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Final, NamedTuple
 from outlast.config.importers.base import Source
 
 GENERAL: Final = "pgbouncer"
-"""The section of the general settings."""
+"""The name of the section that holds PgBouncer's general settings."""
 INCLUDE: Final = "%include"
 HEADER: Final = "[]"
 _FILES_MAX: Final = 100
@@ -28,7 +29,8 @@ class PgbouncerLine(NamedTuple):
     """A line of pgbouncer.ini that is not a comment.
 
     Attributes:
-        name: The key, ``HEADER``, ``INCLUDE``, or "" if the line does not parse.
+        name: The setting's key, ``HEADER`` for a section header, ``INCLUDE`` for an include directive, or "" if the
+            line does not parse.
         value: The value, or the whole text of a line that does not parse.
     """
 
@@ -62,7 +64,11 @@ class PgbouncerFile:
 
 @dataclass(slots=True)
 class PgbouncerReader:
-    """Reads lines. As in PgBouncer, the current section carries into an included file and out of it."""
+    """Parses the lines of pgbouncer.ini and its included files, and tracks the current section.
+
+    As in PgBouncer, an included file starts in the current section. A section that it opens stays current after
+    that file ends.
+    """
 
     section: str = ""
 
@@ -110,18 +116,18 @@ def parse_pgbouncer(path: str, read: Callable[[str], Source | None]) -> Pgbounce
 
 
 def options_of(value: str) -> dict[str, str]:
-    """Return the options in the value of a database, a user or a peer."""
+    """Return the ``name=value`` options of an entry in ``[databases]``, ``[users]`` or ``[peers]``."""
     return {name: quoted.replace("''", "'") or plain for name, quoted, plain in _OPTION.findall(value)}
 
 
 def without_option(line: str, name: str) -> str:
-    """Return the line of a database, a user or a peer without one of its options."""
+    """Return a line of ``[databases]``, ``[users]`` or ``[peers]`` without its option ``name``."""
     key, equals, value = line.partition("=")
     return key + equals + _OPTION.sub(lambda option: "" if option[1] == name else option[0], value)
 
 
 def with_general_setting(text: str, name: str, value: str) -> str:
-    """Return the text with a general setting changed, or else added at the top of its section."""
+    """Return the text with a setting of ``[pgbouncer]`` changed, or else added below that section's last header."""
     lines = text.split("\n")
     stated = [line for line in _general_lines(text) if line.name == name]
     for line in stated:
@@ -135,7 +141,7 @@ def with_general_setting(text: str, name: str, value: str) -> str:
 
 
 def with_last_general_setting(text: str, name: str, value: str) -> str:
-    """Return the text with one more general setting, after the others."""
+    """Return the text with a setting added at the end of the ``[pgbouncer]`` section."""
     lines = text.split("\n")
     last = max((line.line for line in _general_lines(text)), default=len(lines))
     lines.insert(last, f"{name} = {value}")
@@ -143,7 +149,10 @@ def with_last_general_setting(text: str, name: str, value: str) -> str:
 
 
 def comment_after_options(value: str) -> str:
-    """Return what was meant as a comment after the options of a database, or ""."""
+    """Return the text that starts with ``;`` or ``#`` after a database's options, or "".
+
+    The user meant it as a comment, but PgBouncer reads it as part of the value.
+    """
     position = 0
     for option in _OPTION.finditer(value):
         if value[position : option.end()].lstrip().startswith((";", "#")):
@@ -154,7 +163,7 @@ def comment_after_options(value: str) -> str:
 
 
 def with_comment_above(text: str, number: int, comment: str) -> str:
-    """Return the text with the comment at the end of a line moved to a line of its own."""
+    """Return the text with ``comment`` moved from the end of line ``number`` to a new line above it."""
     lines = text.split("\n")
     lines[number - 1 : number] = [comment, lines[number - 1].rstrip().removesuffix(comment).rstrip()]
     return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""A setting with its file and line, which is what every parser produces."""
+"""Defines ``FileSetting``: a setting in one of the user's files, in any format, together with its file and line."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.plugins._deployment.formats.manifests import resources_in, with_res
 from outlast.plugins._deployment.formats.yaml_editing import with_values
 
 Edit = Callable[[str], str]
-"""Returns a file's corrected text. Raises NotEditableError."""
+"""A function that takes a file's text and returns the corrected text. It may raise NotEditableError."""
 MANIFEST: Final = "manifest"
 """The ``kind`` of a setting in a Kubernetes resource. Such a setting's path is relative to the resource."""
 YAML_KINDS: Final = ("patroni", "patronictl", "vip-manager")

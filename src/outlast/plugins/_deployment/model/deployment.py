@@ -1,6 +1,7 @@
 """The model of one cluster's programs and their effective settings.
 
-The code for time limits, review rules, causes and fixes all queries this model.
+Outlast queries this model to compute time limits, to review the files, to explain failed checks and to suggest
+fixes.
 """
 
 from __future__ import annotations
@@ -45,23 +46,30 @@ from outlast.sdk import ConfigError, Source
 
 @dataclass(eq=False)
 class Deployment:
-    """What the user's files say about one cluster. Each part is parsed when it is first needed.
+    """One cluster, as the user's files describe it. Each part is parsed when it is first needed.
+
+    "Loose" files are those that the user did not arrange in one directory per host. Outlast has to infer their
+    hosts.
 
     Attributes:
-        stack: The hosts, with their default units. The stack has no hosts if the files could not be placed on
-            hosts.
-        unplaced: The loose files whose host is not known, each as a service on a host without a name.
-        loose_variables: The names of the ``PATRONI_*`` variables that any loose file mentions.
-        container_variables: The variables that certainly override a loose file, by the path of that file.
-        unused_files: The programs' loose files that no host is known to use.
-        placement_error: Why the files could not be placed on hosts.
+        stack: The hosts and their files, with default systemd units added where the user gave none. It has no hosts
+            if the files could not be assigned to hosts.
+        unplaced: The configuration files whose host is not known. Each is wrapped as a service on a host without a
+            name.
+        loose_variables: The names of the ``PATRONI_*`` environment variables that the user's files mention. It is
+            set only if the files are not arranged by host.
+        container_variables: The environment variables that a Compose project sets for every container that runs a
+            configuration file, by the path of that file. They override the file's settings.
+        unused_files: The configuration files that the user passed, but that no host is known to use.
+        placement_error: Why the files could not be assigned to hosts, or None.
         unreviewable: A deployment method that cannot be reviewed, such as an Ansible role with templates. It
             is not tied to a particular cluster.
-        grouped_files: The real paths of the loose files that certainly belong together, with or without
-            hosts.
-        mounted_files: The real paths that a Compose project gives to the cluster's containers.
-        empty_haproxy_files: Each loose haproxy.cfg that has no settings, and that nothing is known to fill.
-        neighbours: The other clusters in the user's files. They are not set for a lab.
+        grouped_files: The real paths of the files that certainly belong to this cluster, even if they could not be
+            assigned to hosts.
+        mounted_files: The real paths that a Compose project mounts or copies into the cluster's containers.
+        empty_haproxy_files: The path of each haproxy.cfg that has no settings, unless a template or a script may
+            fill it. It is set only if the files are not arranged by host.
+        neighbours: The other clusters in the user's files. Only a review fills this in.
         operated: The cluster, if a Kubernetes operator's manifests define it. Such a deployment has no hosts.
     """
 
@@ -96,7 +104,7 @@ class Deployment:
         return [*(service for host in self.stack.hosts for service in services_of(host)), *self.unplaced]
 
     def running(self, *programs: str) -> list[HostService]:
-        """Return every service of some programs, including those that a lab would add."""
+        """Return every service that runs one of ``programs``, including those that a lab would add to the user's."""
         return [service for service in self.services if service.program in programs]
 
     def configured(self, program: str) -> list[HostService]:
@@ -147,7 +155,7 @@ class Deployment:
 
     @cached_property
     def addresses(self) -> AddressBook:
-        """Which names and addresses mean the same host."""
+        """A lookup table that shows which names and addresses refer to the same host."""
         stack = self.stack
         stated: dict[str, list[str]] = {}
         hosts: dict[str, str] = {}
@@ -155,7 +163,9 @@ class Deployment:
             own = [str(address.ip) for address in host.addresses]
             names = [host.name, *own, *(name for name, address in stack.names.items() if address in own)]
             hosts |= dict.fromkeys(names, host.name)
-            if stack.is_by_host:  # Otherwise, the lab may have invented the addresses.
+            # Trust the addresses only if the user arranged the files by host. Otherwise, Outlast may have made them
+            # up.
+            if stack.is_by_host:
                 stated |= dict.fromkeys(names, own)
         stated |= {name: [address] for name, address in stack.stated_names.items()}
         return AddressBook(stated, hosts, list(self._named_members()))
@@ -223,7 +233,10 @@ class Deployment:
 
     @cached_property
     def nodes(self) -> Sequence[DatabaseNode]:
-        """The servers that Patroni's files describe, or else repmgr's, or else Pgpool-II's. A witness is left out."""
+        """The PostgreSQL servers, without any repmgr witness.
+
+        They are read from Patroni's files if there are any, or else from repmgr's, or else from Pgpool-II's.
+        """
 
         def files_on(host: str) -> ServerFiles:
             return self.plain_servers.get(host) or ServerFiles()
@@ -264,13 +277,13 @@ class Deployment:
         return ClusterEndpoints(endpoints, ports, self.addresses, rivals)
 
     def endpoints_of(self, neighbour: NeighbourCluster) -> ClusterEndpoints:
-        """Return where a proxy finds another cluster."""
+        """Return the hosts and ports at which a proxy reaches the nodes of another cluster."""
         nodes = [node._replace(host=self.addresses.machine(node.host)) for node in neighbour.nodes]
         return ClusterEndpoints(nodes, (), self.addresses)
 
     @cached_property
     def loose_servers(self) -> list[ServerFiles]:
-        """Each postgresql.conf and pg_hba.conf that is on no host."""
+        """The contents of each postgresql.conf and pg_hba.conf whose host is not known."""
         files = (service for service in self.unplaced if service.program in ("postgres", "pg_hba"))
         return [loose_server_files(file, may_be_unused=self.is_placed) for file in files]
 

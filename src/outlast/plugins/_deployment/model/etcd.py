@@ -38,7 +38,10 @@ DEFAULTS: Final = {
     "election-timeout": "1000",
 }
 _OWN_OPTIONS: Final = ("initial-advertise-peer-urls", "listen-client-urls", "name")
-"""Options that differ for each member. The file that sets one of them is treated as the member's own file."""
+"""Options that differ for each member.
+
+A member's options may come from several files. The file that sets one of these counts as its main file.
+"""
 
 
 @dataclass(eq=False)
@@ -51,7 +54,7 @@ class EtcdMember:
         is_gateway: Whether the process runs as ``etcd gateway`` or ``etcd grpc-proxy``.
         version: The version of etcd on the member's host, or "".
         failure: The error from parsing the configuration file, or None.
-        is_refused: Whether etcd's own parser certainly rejects the file too.
+        is_refused: Whether etcd is certain to reject the file too, when Outlast has failed to parse it.
     """
 
     options: FileSettings
@@ -130,7 +133,8 @@ def member_of(service: HostService) -> EtcdMember:
         file = host.files.get(path.text)
         member = _from_configuration_file(file.as_written) if file else _from_options({}, is_complete=False)
     elif host.origin_of(service.config) and not any(setting.file for setting in options.values()):
-        # Something that is not among the files, such as an init script, must pass these options.
+        # The host has a file of etcd options, but its unit does not load that file. Assume that something that the
+        # user did not supply, such as an init script, passes the options to etcd.
         member = _from_text(host.files[service.config].as_written, is_complete=False)
     else:
         member = _from_options(options, is_complete=command.is_complete)

@@ -159,11 +159,15 @@ class HaproxyBackend:
 
 @dataclass(eq=False)
 class HaproxyConfig:
-    """The configuration of one HAProxy, for one outcome of its ``.if`` conditions.
+    """The configuration of one HAProxy.
+
+    The files may have ``.if`` conditions that Outlast cannot evaluate. An instance then describes one possible
+    outcome, which is one choice of true or false for each such condition.
 
     Attributes:
-        alternatives: The configurations for the other outcomes that the files allow.
-        has_all_alternatives: False if there are too many outcomes to list.
+        alternatives: The configurations that result from the other possible outcomes of those ``.if`` conditions.
+        has_all_alternatives: False if the ``.if`` conditions have too many outcomes for ``alternatives`` to list
+            them all.
     """
 
     service: HostService
@@ -185,12 +189,12 @@ class HaproxyConfig:
 
     @cached_property
     def frontends(self) -> list[Section]:
-        """The sections that can accept clients, for any service."""
+        """The ``frontend`` and ``listen`` sections, including those that do not lead to this cluster."""
         return [section for section in self.sections if section.kind in ("frontend", "listen")]
 
     @cached_property
     def ports(self) -> list[BoundPort]:
-        """All ports on which HAProxy accepts clients, for any service."""
+        """All TCP ports on which HAProxy accepts clients, including those that do not lead to this cluster."""
         return [port for frontend in self.frontends for port in bound_ports(frontend)]
 
     @cached_property
@@ -225,8 +229,9 @@ class HaproxyConfig:
     def is_for_one_node(self, backend: HaproxyBackend) -> bool:
         """Return whether a backend intentionally lists only one server.
 
-        That is assumed if another node also has a single-server backend. It is also assumed if the backend's
-        check does not ask for the primary while a multi-server backend handles the writes.
+        That is assumed in two cases. In the first, another write backend also lists a single server, on a different
+        host. In the second, this backend's check does not ask for the primary, and a write backend with several
+        servers exists. It is never assumed if this backend's name suggests writes.
         """
         if len(backend.servers) > 1 or backend.section.is_named_for_writes:
             return False
@@ -247,7 +252,10 @@ class HaproxyConfig:
 
     @property
     def entry_backend(self) -> HaproxyBackend | None:
-        """The backend with a frontend port that most likely takes writes, even if its servers are unidentified."""
+        """The backend that most likely takes writes, among those that have a frontend port, or None.
+
+        Unlike ``write_backend``, it may be a backend whose servers were not recognised as PostgreSQL.
+        """
         unknown = [
             self._backend(section)
             for section in self.sections
@@ -298,7 +306,11 @@ class HaproxyConfig:
 
 
 def haproxy_of(service: HostService, cluster: ClusterEndpoints, *, is_standby_cluster: bool) -> HaproxyConfig:
-    """Return a service's configuration for the most likely outcome of its ``.if`` conditions."""
+    """Return the configuration of an HAProxy service.
+
+    For ``.if`` conditions that cannot be evaluated, the most likely outcome is used. The result's ``alternatives``
+    hold the other outcomes.
+    """
     host = service.host
     variables = tuple(service.unit.environment(host.text).items())
     readings, are_all = _readings(_sources_of(service), variables, host.versions.get("haproxy", ""))

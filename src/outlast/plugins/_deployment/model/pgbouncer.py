@@ -35,7 +35,10 @@ _COMMIT_MODE: Final = re.compile(r"(?i)\bsynchronous_commit(?:\s+to\s|\s*=|'\s*,
 
 @dataclass(frozen=True, slots=True)
 class PooledDatabase:
-    """An entry of ``[databases]``. ``at`` carries no value, because the options may hold a password."""
+    """An entry of ``[databases]``.
+
+    ``at`` is the entry's location. It leaves out the entry's value, which may contain a password.
+    """
 
     name: str
     at: FileSetting
@@ -152,7 +155,7 @@ class PgbouncerConfig:
 
     @cached_property
     def databases(self) -> dict[str, PooledDatabase]:
-        """The last line for each database, by the name that clients use."""
+        """The entries of ``[databases]``, by the name that clients use. If a name is repeated, the last entry wins."""
         return {
             line.name: PooledDatabase(
                 line.name,
@@ -175,7 +178,7 @@ class PgbouncerConfig:
 
     @cached_property
     def auth_file(self) -> Source | None:
-        """The user's file of passwords, or None if that was not given."""
+        """The file of passwords that ``auth_file`` names, or None if it is not among the user's files."""
         if self.service is None or not self.value("auth_file"):
             return None
         path = posixpath.join(posixpath.dirname(self.service.config), self.value("auth_file"))
@@ -196,7 +199,7 @@ def pgbouncer_of(service: HostService) -> PgbouncerConfig:
 
 
 def pgbouncer_in_lab(service: HostService) -> PgbouncerConfig:
-    """Return the configuration with which a service runs in a lab, which may have added settings."""
+    """Return a PgBouncer service's configuration as the lab runs it, including any settings that Outlast added."""
     host = service.host
     file = parse_pgbouncer(service.config, lambda path: host.source(path) if path in host.files else None)
     return PgbouncerConfig(file, service)

@@ -57,9 +57,10 @@ NUMBERED_INTEGERS: Final = {
     "pgpool_port": _PORT,
     "wd_port": _PORT,
 }
-"""The integers whose names end in the number of a server or a member."""
+"""The integer settings whose names end in a server's or a watchdog member's number, as in ``backend_port0``."""
 INTEGERS: Final = {
-    **dict.fromkeys(_HEALTH_INTEGERS, _COUNT),  # Only the per-server form of these settings accepts a unit.
+    # These settings accept a unit only in their per-server form, such as health_check_period0.
+    **dict.fromkeys(_HEALTH_INTEGERS, _COUNT),
     "authentication_timeout": _SECONDS,
     "auto_failback_interval": _SECONDS,
     "child_life_time": _SECONDS,
@@ -174,7 +175,8 @@ def is_flags(key: str) -> bool:
 def likely_meant(word: str, known: Sequence[str]) -> list[str]:
     """Return the known words that ``word`` abbreviates or misspells.
 
-    A known word with an added ``_suffix`` gives no match, because it may belong to a newer release.
+    If ``word`` is a known word followed by ``_`` and more text, the list is empty, because it may be valid in a
+    newer release.
     """
     by_lower_case = {name.lower(): name for name in known}
     word = word.strip().lower()

@@ -1,4 +1,7 @@
-"""The values that repmgr takes. Sources: its configdata.c and configfile.c, and libpq's fe-connect.c."""
+"""The values that repmgr's settings accept.
+
+Sources: repmgr's configdata.c and configfile.c, and libpq's fe-connect.c.
+"""
 
 from __future__ import annotations
 
@@ -87,7 +90,10 @@ _OTHER_SPELLINGS: Final = {"username": "user", "database": "dbname", "hostname":
 
 
 def objection(key: str, text: str) -> str:
-    """Return what repmgr expects instead of a value, or "" if it takes the value or the key is not known."""
+    """Return a description of the valid values if repmgr rejects ``text`` for the setting ``key``.
+
+    The result is "" if the value is valid, or if this module does not know the setting.
+    """
     if key in LEAST and text and not _is_integer(text, LEAST[key]):
         return f"an integer from {LEAST[key]} to {_GREATEST}"
     if key in SWITCHES and text.lower() not in _SWITCH_WORDS:
@@ -104,7 +110,10 @@ def _is_integer(text: str, least: int) -> bool:
 
 
 def keyword_meant(word: str) -> str:
-    """Return the keyword of libpq that a word misspells, or "" if the word is right or may be a newer keyword."""
+    """Return the libpq connection keyword that ``word`` was probably meant to be, or "".
+
+    The result is "" if the word is a known keyword, resembles none, or may be a keyword of a newer libpq.
+    """
     if word in CONNECTION_KEYWORDS:
         return ""
     word = word.lower()

@@ -19,10 +19,13 @@ from outlast.plugins._deployment.services import HostService
 from outlast.plugins.postgres.importers.conf_file import version_in
 
 SEED_DIRECTORY: Final = "/etc/outlast/data"
-"""Holds loose files that belong in Patroni's data directory, which must be empty until initdb has run."""
+"""The directory on a lab host for the user's files that belong in Patroni's data directory.
+
+They are copied there after initdb has run, because initdb needs an empty directory.
+"""
 _AUTO_CONF: Final = "postgresql.auto.conf"
 _VERSIONED: Final = ("data_directory", "hba_file", "ident_file", "external_pid_file")
-"""The parameters whose paths usually name the version."""
+"""The parameters whose values are paths that usually contain PostgreSQL's major version."""
 _SWITCHES: Final = {"fsync": "on", "synchronous_commit": "on", "wal_log_hints": "off"}
 _COMMIT_LEVELS: Final = ("local", "remote_write", "remote_apply")
 _AMOUNTS: Final = {
@@ -69,7 +72,11 @@ def plain_server_files(postgres: HostService) -> ServerFiles:
 
 
 def _users_main_file(postgres: HostService) -> str:
-    """Return the path of the user's postgresql.conf. For loose files, the lab wraps it in a file that includes it."""
+    """Return the path on the host of the postgresql.conf that the user wrote.
+
+    If the user's files are not arranged by host, the server's main file is one that Outlast generated, and that
+    file includes the user's.
+    """
     host, main = postgres.host, postgres.config
     lines = () if host.origin_of(main) else parse_conf(host.text(main))
     included = (include_target(main, line.value) for line in lines if line.name == "include" and line.value)
@@ -96,7 +103,8 @@ def patroni_server_files(
 def loose_server_files(loose: HostService, *, may_be_unused: bool) -> ServerFiles:
     """Return the contents of a postgresql.conf or pg_hba.conf whose host is not known.
 
-    The file may be only a fragment, so no setting is reported as missing from it.
+    The file may be only a fragment, so no setting is reported as missing from it. If ``may_be_unused`` is true,
+    every setting is marked as uncertain.
     """
 
     def weighed(at: FileSetting) -> FileSetting:

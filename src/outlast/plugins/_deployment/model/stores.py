@@ -34,7 +34,7 @@ class VoterList:
 
 @dataclass(eq=False)
 class StoreProcesses:
-    """All processes of etcd, Consul and ZooKeeper, including those that a lab would add."""
+    """All processes of etcd, Consul and ZooKeeper, including those that a lab would add to the user's own."""
 
     services: Sequence[HostService]
 
@@ -60,7 +60,8 @@ class StoreProcesses:
         placed: dict[tuple[str, str, str], EtcdMember] = {}
         for member in self._etcd:
             file = member.options.root.file
-            # The members in a Compose file are taken from the file itself, not from its containers' hosts.
+            # A Compose file's members are found twice: in the file itself, and on the hosts that were built from
+            # its containers. Keep only those from the file.
             if file not in loose_files:
                 own = member["initial-advertise-peer-urls"].text, member["listen-client-urls"].text
                 placed.setdefault((file, *own), member)
@@ -83,7 +84,10 @@ class StoreProcesses:
 
     @property
     def voting_hosts(self) -> list[str]:
-        """The hosts of the voting members, which excludes Consul clients and etcd proxies. If none votes, all hosts."""
+        """The hosts of the voting members, which excludes Consul clients and etcd proxies.
+
+        If no member votes, every host that runs a DCS program is listed.
+        """
         voters = {
             *(member.options.host for member in self._etcd if member.votes),
             *(agent.settings.host for agent in self.consul_agents if agent.votes),
@@ -112,7 +116,7 @@ class StoreProcesses:
         }
         lists = [voters for voters in readers.get(program, list)() if voters.at.file]
         most = max((len(voters.hosts) for voters in lists), default=0)
-        # A shorter list may date from before a member was added.
+        # Keep only the longest lists, because a shorter one may date from before a member was added.
         return [voters for voters in lists if len(voters.hosts) == most]
 
     def _etcd_voters(self) -> list[VoterList]:

@@ -1,6 +1,6 @@
-"""A cluster of Crunchy's operator, or of Percona's, which is derived from it.
+"""Reads the manifests of a cluster that Crunchy's operator runs, or Percona's, which is derived from Crunchy's.
 
-The defaults are those of internal/patroni/config.go and internal/controller/postgrescluster in both.
+The defaults come from internal/patroni/config.go and internal/controller/postgrescluster in both projects.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _BUCKETS: Final = {"s3": "bucket", "gcs": "bucket", "azure": "container"}
 
 
 class CrunchyCluster(PatroniOperatedCluster):
-    """A ``PostgresCluster``."""
+    """A cluster defined by a ``PostgresCluster`` resource of Crunchy's operator."""
 
     OPERATOR = "Crunchy's operator"
     LIVE_RESOURCES = "postgresclusters"
@@ -115,7 +115,7 @@ class CrunchyCluster(PatroniOperatedCluster):
         return min(spreads, key=lambda spread: (len(spread.required), len(spread.preferred)))
 
     def _budgets(self) -> Iterator[tuple[FileSetting, int, int]]:
-        """Yield for each instance set its ``minAvailable`` setting, the number of pods that must stay, and its size."""
+        """Yield a tuple for each instance set: its ``minAvailable``, how many pods must stay up, and its pod count."""
         for path, count in self._replicas().items():
             stated = self.values.at(*path, "minAvailable")
             if stated.text.endswith("%"):
@@ -125,13 +125,16 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def missing_budget(self) -> FileSetting | None:
-        """``minAvailable`` if no instance set has a disruption budget. A set with one replica has none by default."""
+        """The first instance set's ``minAvailable`` setting if no set has a disruption budget, or else None.
+
+        By default, a set with one replica has no budget.
+        """
         budgets = list(self._budgets())
         return None if any(staying for _, staying, _ in budgets) else budgets[0][0]
 
     @property
     def blocking_budget(self) -> FileSetting | None:
-        """``minAvailable``, if it leaves no pod to evict."""
+        """The first ``minAvailable`` setting that allows no pod to be evicted, and so blocks a node drain, or None."""
         return next((at for at, staying, count in self._budgets() if staying >= count > 0), None)
 
     def poolers(self) -> Iterator[StatedNumber]:
@@ -165,13 +168,16 @@ class CrunchyCluster(PatroniOperatedCluster):
                 yield StatedNumber(self.values.at(*size), size_bytes)
 
     def _repositories(self) -> list[Path]:
-        # Only Percona's operator has this setting.
+        # Only Percona's operator has spec.backups.enabled.
         is_enabled = self.values.switch("spec", "backups", "enabled", default=True)
         return self.values.entries(*_PGBACKREST, "repos") if is_enabled else []
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """``spec.backups``, or Percona's ``spec.backups.enabled``, if there is no backup repository. Otherwise None."""
+        """The setting to report if the cluster has no backup repository, or else None.
+
+        That is Percona's ``spec.backups.enabled`` if it is false, or else ``spec.backups``.
+        """
         if self._repositories():
             return None
         enabled = self.values.at("spec", "backups", "enabled")
@@ -179,7 +185,10 @@ class CrunchyCluster(PatroniOperatedCluster):
 
     @property
     def unscheduled_archive(self) -> FileSetting | None:
-        """The repositories' section if none has a schedule. The operator takes only the first backup automatically."""
+        """The ``repos`` setting if there are backup repositories but none has a schedule, or else None.
+
+        Without a schedule, the operator takes only the first backup.
+        """
         repositories = self._repositories()
         if not repositories or any(self.values.has(*path, "schedules") for path in repositories):
             return None
@@ -188,7 +197,8 @@ class CrunchyCluster(PatroniOperatedCluster):
     def _archives(self) -> Iterator[WalArchive]:
         """Yield the archives in object storage.
 
-        Every cluster uses the stanza ``db``, so only the path separates them.
+        Every cluster uses the pgBackRest stanza ``db``, so only the path separates two clusters' archives in a
+        bucket.
         """
         values = self.values
         if self.is_replica:  # A standby cluster reads the archive of the cluster that it follows.
@@ -205,14 +215,15 @@ class CrunchyCluster(PatroniOperatedCluster):
                     path,
                     (f"{kind}://{bucket.text}/{directory}", endpoint.text),
                     [(values, part.path) for part in (path, bucket, endpoint)],
-                    # The files in "configuration" may set the path, and they hold Azure's account.
+                    # The location is uncertain if it may depend on the files under "configuration", which the
+                    # review does not read. They may set the path, and they hold the Azure account.
                     is_certain=(bool(path) and kind != "azure")
                     or not values.has(*_PGBACKREST, "configuration"),
                 )
 
 
 class PerconaCluster(CrunchyCluster):
-    """A ``PerconaPGCluster``, of version 2 or later."""
+    """A cluster defined by a ``PerconaPGCluster`` resource of Percona's operator, version 2 or later."""
 
     OPERATOR = "Percona's operator"
     LIVE_RESOURCES = "perconapgclusters"

@@ -1,4 +1,4 @@
-"""Finds the operators' clusters among some files, and names them."""
+"""Finds the clusters that Kubernetes operators' manifests define in the user's files, and gives each a unique name."""
 
 from __future__ import annotations
 
@@ -61,7 +61,10 @@ class OperatorManifests:
 
 
 def find_manifests(listing: FileListing, taken_names: Collection[str] = ()) -> OperatorManifests:
-    """Return the clusters in the user's files. The kustomization beside a file that the user named counts too."""
+    """Return the clusters that Kubernetes operators' manifests define in the user's files.
+
+    If the user named a file directly, a kustomization file in the same directory is read too.
+    """
     paths = list(manifest_paths(listing.loose))
     named = [Path(file.path) for file in listing.loose if not file.root]
     paths += [str(file.with_name(name)) for file in named for name in KUSTOMIZATION_NAMES]
@@ -80,11 +83,12 @@ def find_manifests(listing: FileListing, taken_names: Collection[str] = ()) -> O
 def manifests_in(
     sources: Sequence[Source], taken_names: Collection[str] = (), *, is_alone: bool = True
 ) -> OperatorManifests:
-    """Return the clusters in some texts.
+    """Return the clusters that the Kubernetes operators' manifests in ``sources`` define.
 
     Args:
         taken_names: The names of the other clusters in the user's files.
-        is_alone: Whether the texts may be only some of the files that belong together.
+        is_alone: Whether the user passed individual files and no directory. Related resources may then be in files
+            that were not read.
     """
     found, unread = OperatorManifests(), list[ManifestDocument]()
     resources = [resource for source in sources for resource in _resources(source, found.errors, unread)]
@@ -144,7 +148,7 @@ def _parsed(document: ManifestDocument) -> list[ManifestResource]:
 
 
 def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -> list[ResourceValues]:
-    """Return the resources with the changes that overlays may make to them.
+    """Return the resources, each with the changes that Kustomize overlays may make to it.
 
     A patch file is left out if the files have a complete resource of the same kind, because the patch is then
     treated as a change to that resource.
@@ -159,7 +163,7 @@ def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -
         )
         for resource in resources
     ]
-    # Drop the fragments that have a status, because they are assertions of a test.
+    # Drop the partial resources that have a status field. They are a test's expected results, and are not deployed.
     values = [own for own in values if not (own.is_fragment and own.resource.get("status"))]
     whole = {own.resource.kind for own in values if not own.is_fragment}
     return [own for own in values if not (graph.is_patch(own.resource.file) and own.resource.kind in whole)]

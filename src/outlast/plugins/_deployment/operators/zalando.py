@@ -1,4 +1,7 @@
-"""A cluster of Zalando's operator. The defaults are those of its pkg/util/config/config.go, and Spilo's."""
+"""Reads the manifests of a cluster that Zalando's Postgres operator runs.
+
+The defaults come from the operator's pkg/util/config/config.go, and from Spilo, its PostgreSQL image.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _ARCHIVE_VARIABLE: Final = re.compile(r"WAL[EG]_(S3|GS|AZ)_PREFIX")
 
 
 class ZalandoCluster(PatroniOperatedCluster):
-    """A ``postgresql``, with the operator's ``OperatorConfiguration`` or ``ConfigMap``."""
+    """A cluster defined by a ``postgresql`` resource and the operator's ``OperatorConfiguration`` or ``ConfigMap``."""
 
     OPERATOR = "Zalando's operator"
     LIVE_RESOURCES = "postgresqls.acid.zalan.do,operatorconfigurations"
@@ -65,7 +68,10 @@ class ZalandoCluster(PatroniOperatedCluster):
         return [closest] if (closest := self.closest(found)) else []
 
     def option(self, section: str, key: str) -> FileSetting:
-        """Return a setting of the operator. A ConfigMap has no sections, and holds only text."""
+        """Return a setting from the operator's configuration. Raises UnknownValueError if that is not known.
+
+        ``section`` is ignored for a ConfigMap, which has no sections and holds only strings.
+        """
         if not self.related:
             raise UnknownValueError(self.values.place(key), _NO_CONFIGURATION)
         configuration = self.related[0]
@@ -129,7 +135,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def blocking_budget(self) -> None:
-        """Always None, because the operator itself moves a primary off a node that is drained."""
+        """Always None: no disruption budget blocks a drain, because the operator moves the primary off the node."""
 
     def poolers(self) -> Iterator[StatedNumber]:
         """Yield the number of pods of the connection pooler, which is two by default."""
@@ -145,7 +151,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def stalled_primary_wait(self) -> None:
-        """Always None, because the manifest has no field for primary_start_timeout."""
+        """Always None, because the manifest cannot set how long Patroni waits for a primary (primary_start_timeout)."""
 
     @property
     def uses_slots(self) -> bool:
@@ -162,10 +168,10 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """The place where a backup would be enabled, or None if a backup may be configured.
+        """The location of ``spec.enableLogicalBackup`` if the cluster has no backup, or None if it may have one.
 
-        Spilo reads its bucket from variables, so any ConfigMap or Secret with variables for the pods may
-        configure a backup.
+        Spilo, the operator's PostgreSQL image, reads its backup bucket from environment variables. Any ConfigMap or
+        Secret that supplies variables to the pods may therefore configure a backup.
         """
         is_configured = (
             self.values.switch("spec", "enableLogicalBackup", default=False)
@@ -178,7 +184,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def unscheduled_archive(self) -> None:
-        """Always None, because Spilo takes a base backup every day."""
+        """Always None: a WAL archive never lacks scheduled base backups, because Spilo takes one every day."""
 
     @property
     def disabled_archiving(self) -> FileSetting | None:
@@ -195,9 +201,10 @@ class ZalandoCluster(PatroniOperatedCluster):
         return mode if has_bucket else None
 
     def _archives(self) -> Iterator[WalArchive]:
-        """Yield the archives that are set by an explicit prefix variable.
+        """Yield the WAL archives whose location is set by a variable such as ``WALG_S3_PREFIX``.
 
-        Other archives cannot collide, because their path contains the cluster's name and UID.
+        Only these can collide with another cluster's archive. Any other archive's path contains the cluster's name
+        and UID.
         """
         variables = self._variables()
         endpoint = [

@@ -1,4 +1,4 @@
-"""The stand-in for sudo, systemctl and similar commands on a sealed host.
+"""The stand-in for sudo, systemctl and similar commands on a sandboxed lab host.
 
 It sends its arguments and standard streams to the host's init process, which carries out the command. This file is
 copied to the host and runs there as a script, so it imports nothing from Outlast. It also avoids json and socket, which
@@ -15,8 +15,8 @@ CONTROL = "run/outlast/control"
 def main() -> int:
     """Send the command to the host's init process, and return its exit status.
 
-    Outlast calls this script from outside the sandbox under the name ``enter``. That copy is next to the host's root
-    directory.
+    To run a command from outside the sandbox, Outlast calls a copy of this script that is named ``enter``. That
+    copy is next to the host's root directory.
     """
     directory, _, name = sys.argv[0].rpartition("/")
     request: dict[str, object] = {"argv": [name, *sys.argv[1:]], "cwd": "/", "env": {}}
@@ -35,9 +35,11 @@ def main() -> int:
 
 
 def forked() -> int:
-    """Run `main` in a fork of the host's agent, which saves starting an interpreter.
+    """Run `main` in a process that was forked from the host's agent, Outlast's Python helper process.
 
-    The first argument is the path of the installed script that this call stands in for.
+    This avoids starting a new interpreter.
+
+    ``sys.argv[1]`` is the path of the script that would otherwise have been run. `main` sees it as ``sys.argv[0]``.
     """
     del sys.argv[0]
     return main()

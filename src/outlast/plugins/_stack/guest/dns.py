@@ -1,4 +1,7 @@
-"""Stands in for Docker's name server, which HAProxy's ``resolvers`` ask. It answers from /etc/hosts (RFC 1035)."""
+"""A minimal DNS server (RFC 1035) that answers from /etc/hosts.
+
+It stands in for Docker's name server, which the ``resolvers`` section of the user's haproxy.cfg may name.
+"""
 
 from __future__ import annotations
 

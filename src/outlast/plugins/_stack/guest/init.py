@@ -1,4 +1,4 @@
-"""The init process (PID 1) of a sealed host, the sandbox that runs the user's files.
+"""The init process (PID 1) of a sandboxed lab host, which runs the user's deployment files.
 
 It starts the services, collects their logs, emulates the watchdog device, and carries out commands such as sudo and
 systemctl.
@@ -27,7 +27,10 @@ from outlast.plugins._stack.guest.manager import ServiceManager
 
 SETTINGS: Final = "/etc/outlast/init.json"
 INSTALLED: Final = "/etc/outlast/installed"
-"""A marker file. Until it exists, Outlast starts the services itself, in the order of a first installation."""
+"""A marker file that makes the init process start the enabled services at boot.
+
+It does not exist at the first boot. Outlast then starts the services itself, in the order that a new cluster needs.
+"""
 BOOTED: Final = "run/outlast/booted"
 """A marker file that is created once all services of this boot have started or failed."""
 _WATCHDOG: Final = Path("/dev/watchdog")
@@ -69,7 +72,7 @@ async def _serve(settings: InitSettings) -> None:
         _serve_watchdog()
     if settings["port"]:
         await _serve_loopback(settings["port"])
-    # Check this before binding the socket, because Outlast creates the file as soon as the socket exists.
+    # Look for INSTALLED before binding the socket, because Outlast creates that file as soon as the socket exists.
     is_installed = Path(INSTALLED).exists()
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
     listener.bind(f"/{CONTROL}")

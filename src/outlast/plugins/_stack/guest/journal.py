@@ -1,4 +1,7 @@
-"""Forwards the output, syslog messages and log files of a host's programs to ``firmware.py``, which stores them."""
+"""Collects the output, syslog messages and log files of the programs on a sandboxed lab host.
+
+Each line is written to standard output. ``firmware.py`` reads it outside the sandbox, and stores it.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from outlast.plugins._deployment.formats.units import Unit
 
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"
-"""The name of the log that lists the units that have failed permanently. Each line is the name of a unit's log."""
+"""The name of the log that lists failed systemd units, one unit name on each line.
+
+A unit is listed if it failed and will not be restarted, keeps failing, or timed out.
+"""
 UNSUPPORTED: Final = "unsupported"
 """The name of the log that lists commands that the lab does not support, although they may work in production."""
 _NOT_FOUND: Final = re.compile(r"(\S+: command not found|(?<=\d: )\S+: not found)$")
@@ -31,14 +37,19 @@ _NAMES: Final = {
 def log_name(*hints: str) -> str:
     """Return the name of the log for a unit name, a syslog tag or the parts of a path.
 
-    A known program gets the standard name that the log rules expect, such as "postgresql".
+    A known program always gets the same name, such as "postgresql", because Outlast's log analysis looks for that
+    name.
     """
     known = (name for hint in hints for part, name in _NAMES.items() if part in hint.lower())
     return next(known, re.sub(r"[^\w-]", "_", hints[0])[:60])
 
 
 def unit_log(unit: Unit) -> str:
-    """Return the name of a unit's log. A known program in ExecStart decides, because a unit can have any name."""
+    """Return the name of a systemd unit's log.
+
+    If ExecStart runs a known program, the log is named after that program, because the user may give the unit any
+    name.
+    """
     program = Path("".join(unit.get("ExecStart").split()[:1])).name
     return log_name(program if program in _NAMES else unit.name)
 
@@ -83,7 +94,7 @@ async def serve_syslog() -> None:
 
 
 async def follow_files(patterns: Sequence[str]) -> None:
-    """Forward the lines that are added to the files from now on."""
+    """Watch the files that match the glob `patterns`, and log the lines that are added to them from now on."""
 
     def sizes() -> dict[Path, int]:
         paths = (Path(name) for pattern in patterns for name in glob.iglob(pattern))  # noqa: PTH207 - Path.glob is slower

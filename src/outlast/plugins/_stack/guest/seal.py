@@ -1,7 +1,8 @@
-"""Sets up the sandbox of a sealed host (its *seal*) in new mount and PID namespaces, and verifies the isolation.
+"""Sets up the sandbox of a lab host in new mount and PID namespaces, and verifies the isolation.
 
-The seal guards against accidents, such as a script that deletes ``/`` or calls production. It is not meant to contain
-an attacker. Sources: pivot_root(2), capabilities(7), seccomp(2), and the kernel's overlayfs documentation.
+The sandbox, which the code calls the *seal*, guards against accidents, such as a script that deletes ``/`` or calls
+production. It is not meant to contain an attacker. Sources: pivot_root(2), capabilities(7), seccomp(2), and the
+kernel's overlayfs documentation.
 """
 
 from __future__ import annotations
@@ -29,17 +30,18 @@ from outlast.hosts.agent.syscalls import (
 
 
 class SealPlan(TypedDict):
-    """The mounts and the network of a sealed host.
+    """The mounts and the network of a sandboxed lab host.
 
     Attributes:
         layers: The overlay directories that form ``/usr`` beneath the host's own files, topmost first.
-        visible: The paths on this machine that the host may read: Python, PostgreSQL and a few tables in /etc.
+        visible: The paths outside the sandbox that the host may read: Python, PostgreSQL and a few files in /etc.
         own: The directories below /usr that hold only the host's files, and are writable.
         shared: The source of each directory that all hosts share, by mount point. A source must be on a tmpfs.
         device: The name of the network interface.
         network: The commands for ``ip -batch`` that configure the interface.
         outside: The ID of this machine's network namespace, which the host must not share.
-        is_sparse: Whether fallocate does nothing. etcd preallocates 128 MB, which here would take memory.
+        is_sparse: Whether to make fallocate succeed without allocating. etcd preallocates 128 MB, which would take
+            real memory, because the host's files are on a tmpfs.
     """
 
     layers: list[str]
@@ -56,10 +58,14 @@ SYSTEM_CALLS: Final = {
     "x86_64": (155, (92, 93, 94, 105, 106, 113, 114, 116, 117, 119, 122, 123, 260)),
     "aarch64": (41, (54, 55, 143, 144, 145, 146, 147, 149, 151, 152, 159)),
 }
-"""System call numbers by architecture: that of pivot_root, and those that change a user, a group or a file's owner."""
+"""System call numbers by architecture.
+
+The first item is the number of pivot_root. The second lists the calls that change a process's user or groups, or a
+file's owner.
+"""
 _FALLOCATE: Final = {"x86_64": 285, "aarch64": 47}
 _KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
-"""The Linux capabilities that a sealed host keeps.
+"""The Linux capabilities that a sandboxed lab host keeps.
 
 They cover files, signals, users, the host's own network and chroot, but not mounts, devices, modules or the clock.
 """
@@ -193,8 +199,8 @@ def _mount_kernel(first_pid: int) -> None:
 def _succeed_without_effect(calls: tuple[int, ...]) -> None:
     """Install a seccomp filter that makes the system calls `calls` return success without doing anything.
 
-    All users of a host share one real ID, so calls such as setuid would fail. keepalived would then skip its check
-    script and report success.
+    This is needed for calls such as setuid, which would fail because all users in the sandbox share one real user
+    ID. After such a failure, keepalived would skip its check script and report success.
     """
     load_number, jump_if_equal, answer, allow, error_zero = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
     tests = [(jump_if_equal, len(calls) - place, 0, call) for place, call in enumerate(calls)]

@@ -1,4 +1,7 @@
-"""Describes the Patroni hosts for the steps of a fix, and generates the shell functions that check those hosts."""
+"""Describes the user's Patroni hosts, for the instructions that tell the user how to apply a fix.
+
+It also generates the shell functions with which those instructions check the hosts.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ class PatroniHost:
 
     @classmethod
     def of(cls, service: HostService) -> PatroniHost:
-        """Read a service's settings."""
+        """Return the host that runs a Patroni service, with that service's local configuration."""
         return cls(service, local_config(service))
 
     @property
@@ -51,7 +54,10 @@ class PatroniHost:
 
     @property
     def patronictl(self) -> list[str]:
-        """The command for patronictl. If the user's unit starts Patroni by its path, use the same directory."""
+        """The command that runs patronictl.
+
+        If the user's unit starts Patroni or Python by a path, patronictl is taken from the same directory.
+        """
         host, starts = self.service.host, self.service.unit.directives.get("ExecStart", ())
         argv = self.service.argv if any(host.files[start.path].origin for start in starts) else []
         programs = [
@@ -80,7 +86,10 @@ def patroni_version(stack: Stack, host: str) -> tuple[int, ...]:
 
 
 def functions(node: PatroniHost, nodes: Sequence[PatroniHost]) -> str:
-    """Return the shell functions that the steps use on a host. They query the live cluster, because roles change."""
+    """Return the shell functions that the instructions for a fix call on the host `node`.
+
+    The functions look up the nodes' roles each time that they run, because the roles may change.
+    """
     members = "|".join(
         re.sub(r"([][.*+?(){}|^$\\])", r"\\\1", host_facts(node.service.host)["member"]) for node in nodes
     )

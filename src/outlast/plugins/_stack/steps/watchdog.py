@@ -1,4 +1,7 @@
-"""Generates the steps that set up Patroni's watchdog device. The checks never open it, because that would arm it."""
+"""Generates the instructions with which the user sets up and checks Patroni's watchdog device.
+
+The checks never open the device, because opening it would arm the watchdog.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,8 @@ def device_steps(nodes: Sequence[PatroniHost]) -> list[str]:
 def _provide(node: PatroniHost) -> list[str]:
     """Return the shell lines that give Patroni a watchdog device, now and at each start.
 
-    A systemd drop-in loads softdog, because some distributions keep modules-load.d from loading it.
+    The softdog kernel module is loaded by a systemd drop-in for Patroni's unit, because some distributions prevent
+    modules-load.d from loading that module.
     """
     device, user = node.local.watchdog_device, node.service.unit.get("User", "root")
     directory = shlex.quote(f"/etc/systemd/system/{node.service.unit.name}.service.d")

@@ -1,4 +1,7 @@
-"""Waits until a scratch project's containers have formed a cluster, and finds the logins to it."""
+"""Waits until the containers in a temporary copy of the user's Compose project have formed a cluster.
+
+It also finds the user names and passwords with which Outlast can log in to that cluster.
+"""
 
 from __future__ import annotations
 
@@ -35,20 +38,21 @@ _JOIN_TIMEOUT_S: Final = 300.0
 _SETTLED_S: Final = 8.0
 """How many seconds the set of running programs must stay unchanged before the cluster counts as complete.
 
-An entrypoint may start the manager some time after the server.
+The wait is needed because a container's entrypoint may start the cluster manager some time after PostgreSQL.
 """
 _DOUBT_S: Final = 45.0
 """Replaces `_SETTLED_S` while a container looks like a cluster member but has not joined."""
 _CRASH_LOOP_S: Final = 30.0
-"""How many seconds a container may keep crashing while no other program starts.
+"""How long Outlast tolerates a crash loop, in seconds. The time restarts when another container starts a program.
 
 Some crashes are normal, because a container may restart until another one is ready.
 """
 _LOG_LINES: Final = 12
 _LOG_DELAY_S: Final = 0.1
-"""The seconds after a container's exit for which log lines still count as part of that run.
+"""For how many seconds after a container's exit its log lines are still included in a crash report.
 
-A last line may be stamped just after the exit. Docker waits this long before a restart.
+The last line's timestamp may be just after the exit. Docker waits this long before it restarts a container, so
+these lines cannot come from the next start.
 """
 _STACK_FRAME: Final = re.compile(r'(?m)^ +File ".*\n(?: {4}.*\n)*|^Traceback .*\n|^\s*\n')
 _HINT: Final = "check that docker compose up works with empty volumes; for a route out, add --allow-network"
@@ -130,7 +134,8 @@ async def wait_until_joined(
 ) -> JoinedCluster:
     """Wait until the cluster has formed, save its files below `top`, and return it.
 
-    `expected` has the programs of each host in an earlier copy of the project, or is empty. Raises ClusterError or
+    `expected` lists the programs that each host must run, as seen when the project was started before. If it is
+    empty, the cluster counts as formed once its set of programs stops changing. Raises ClusterError or
     UnavailableError.
     """
     deadline, settled, reported = scaled_deadline_ns(_JOIN_TIMEOUT_S), 0, set[str]()
@@ -165,7 +170,7 @@ async def wait_until_joined(
 
 
 def _steady_programs(containers: Sequence[SurveyedContainer]) -> set[tuple[str, str]]:
-    """Return the hosts and programs of the containers that have not crashed."""
+    """Return a (host, program) pair for each program in the containers that have never restarted."""
     return {
         (container.host, program)
         for container in containers
@@ -233,7 +238,11 @@ def _require_support(member: SurveyedContainer) -> None:
 async def _joined(
     containers: Sequence[SurveyedContainer], control: ProjectControl, top: Path
 ) -> JoinedCluster:
-    """Return the cluster: the largest group of servers with one system identifier, and the supporting containers."""
+    """Return the cluster that the containers form now. Raises NotJoinedError if it is not ready.
+
+    Its nodes are the largest group of PostgreSQL servers that share a system identifier. The containers that run
+    supporting programs, such as etcd or HAProxy, belong to it too.
+    """
     members = [container for container in containers if container.programs]
     await write_hosts(control, members, top)
     stack = with_units(read_directory(str(top)))
@@ -292,9 +301,12 @@ async def _port(server: SurveyedContainer, control: ProjectControl) -> int:
 async def _environment_logins(
     containers: Sequence[SurveyedContainer], control: ProjectControl
 ) -> list[Login]:
-    """Return each password in the containers' variables, with the user that a variable of the same prefix names.
+    """Return the logins in the containers' environment variables.
 
-    As in the official images, ``NAME_FILE`` may stand for ``NAME``, and ``POSTGRES_USER`` needs no password.
+    A password such as ``X_PASSWORD`` is paired with ``X_USER`` or ``X_USERNAME``, or else with "postgres".
+
+    As in the official images, ``NAME_FILE`` may name a file that holds the value of ``NAME``. If ``POSTGRES_USER``
+    is set without a password, the password is "".
     """
     found = []
     for container in containers:

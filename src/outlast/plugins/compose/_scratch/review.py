@@ -23,7 +23,10 @@ _STAND_INS: Final = {
 
 
 def in_project(item: ReviewItem, top: Path, sources: ProjectSources) -> ReviewItem:
-    """Return a finding located at its source line in the project, or else at its container and path.
+    """Return a review finding with its location changed to the line of the user's Compose project that it came from.
+
+    If that line is not known, the location is CONTAINER:/PATH. For a file that Outlast generated, it is a phrase
+    such as "the command of db1".
 
     `top` is the directory that holds the copies of the containers' files.
     """
@@ -42,6 +45,6 @@ def in_project(item: ReviewItem, top: Path, sources: ProjectSources) -> ReviewIt
 
 
 def _by_container(text: str, top: Path) -> str:
-    """Return a text in which each copied file is named CONTAINER:/PATH."""
+    """Return `text` with each path of a container's file below `top` rewritten as CONTAINER:/PATH."""
     copied = "|".join(re.escape(f"{name}/") for name in (top, relative_name(str(top))))
     return re.sub(rf"(?:{copied})(?:([\w-]+)(?=/))?", lambda match: f"{match[1]}:" if match[1] else "", text)

@@ -1,4 +1,4 @@
-"""Copies the configuration files of the containers' processes into a directory of hosts, which Outlast then reads.
+"""Copies the configuration files of the containers' processes into one directory per host, for Outlast to read.
 
 Each program gets a generated systemd unit that records its command line, its variables and its container's restart
 policy.
@@ -31,7 +31,10 @@ from outlast.plugins.compose._scratch.survey import SurveyedContainer
 UNITS: Final = "/etc/systemd/system"
 VARIABLES: Final = "/etc/environment.d"
 COMMAND_LINE: Final = 2
-"""The number of the line in a generated unit that holds the process's arguments. Outlast makes up the others."""
+"""The line number of ``ExecStart`` in a generated unit.
+
+That line holds the process's real arguments. Outlast makes up the unit's other lines.
+"""
 _IN_A_DIRECTORY: Final = ("*.y*ml", "*.cfg", "*.json", "*.hcl")
 _OF_A_SERVER: Final = ("postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "conf.d/*.conf")
 _DEFAULT_FILES: Final = {
@@ -45,7 +48,7 @@ _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure":
 
 
 async def write_hosts(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
-    """Recreate the directory of hosts at `top` from the running containers. It holds the real passwords."""
+    """Recreate `top` with a subdirectory of configuration files for each container. The files hold real passwords."""
     shutil.rmtree(top, ignore_errors=True)
     top.mkdir(mode=0o700)
     for container in members:
@@ -88,7 +91,10 @@ async def write_live_settings(control: ProjectControl, primary: SurveyedContaine
 
 
 async def write_versions(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
-    """Add the versions of Patroni and PostgreSQL, on which the meaning of some settings depends."""
+    """Write each container's Patroni and PostgreSQL versions to a file in `top`.
+
+    The meaning of some settings depends on these versions.
+    """
     known: dict[tuple[str, ...], str] = {}
     lines = []
     for container in members:

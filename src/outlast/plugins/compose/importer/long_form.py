@@ -17,12 +17,15 @@ from outlast.config.importers.base import At
 from outlast.plugins.compose.importer.variables import Text
 
 Tree: TypeAlias = dict[Any, Any]
-"""A mapping of a Compose file. Its keys and scalars are ``Text``."""
+"""A YAML mapping in a Compose file. Its keys and scalars are ``Text``: strings that know their file and line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Replaced:
-    """A value tagged ``!override``, or None for ``!reset``. It replaces what earlier files have."""
+    """A value that replaces the value from earlier Compose files, instead of being merged with it.
+
+    It comes from the tag ``!override``. The tag ``!reset`` gives the value None.
+    """
 
     value: Any
 
@@ -90,7 +93,7 @@ def _by_name(value: Any) -> Tree:
 
 
 def _assignments(value: Any, variables: Mapping[str, str]) -> Tree:
-    """Return ``environment`` or build ``args`` as a mapping. A name without a value gets the project's variable."""
+    """Return ``environment`` or build ``args`` as a mapping. A name without a value is looked up in ``variables``."""
     pairs = list(as_mapping(value).items())
     for entry in () if isinstance(value, dict) else as_list(value):
         name, equals, text = entry.partition("=")
@@ -117,7 +120,11 @@ def _build(value: Any, folder: Path, variables: Mapping[str, str]) -> Tree:
 
 
 def _volume(entry: Any, folder: Path) -> tuple[str, Replaced]:
-    """Return a volume entry's target, and its source: ``path`` for a bind mount, or else a ``volume`` name."""
+    """Return a volume entry's path in the container, and a mapping that describes the source.
+
+    The mapping has the key ``path`` for a bind mount, or else ``volume``. It also has ``loses_writes`` if the mount
+    is read-only or a tmpfs.
+    """
     if isinstance(entry, dict):
         target = entry["target"]
         source, is_bind = entry.get("source") or Text("", target.at), entry.get("type") == "bind"

@@ -12,7 +12,11 @@ from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.registry import Registry
 
 MANAGED: Final = 8
-"""The minimum ``ContainerRole.strength`` for a container with a manager's own program, variables or configuration."""
+"""The ``ContainerRole.strength`` from which a container is certain to run a cluster manager.
+
+A container gets at least this strength if it has the manager's program, variables or configuration file. It then
+counts as a cluster even if it is the only node.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,11 +24,12 @@ class ContainerRole:
     """A container's role under one cluster manager.
 
     Attributes:
-        strength: How good the evidence is, on the scale of ``Draft.claim``. The strongest role wins.
+        strength: How good the evidence for this role is, where ``MANAGED`` or more means certain. If several
+            managers recognise a container, the role with the highest strength is used.
         at: The location of the evidence.
         kind: ``node``, or the kind of a service such as ``monitor``.
-        cluster: A name that distinguishes its cluster from others with the same manager, or "" if the files
-            have none.
+        cluster: A name that distinguishes the container's cluster from others with the same manager, or "" if the
+            files give no such name.
         name: The node's name, if it differs from the service's name.
         excluded: Why the container is left out of the lab, or "" if it is included.
     """
@@ -42,7 +47,7 @@ class ContainerCluster:
     """The containers of the cluster that is imported.
 
     Attributes:
-        nodes: Each database server's container, with a node for each of its replicas.
+        nodes: The lab nodes for each database container. There are several if Compose scales the service.
         others: The remaining containers by kind, such as ``monitor``, ``etcd`` or ``job``.
     """
 
@@ -57,7 +62,10 @@ class ContainerCluster:
 
 
 class ContainerReader(Protocol):
-    """Recognises and reads one system's containers. A plugin lists it under ``containers`` by the system's name."""
+    """Recognises and reads the Compose containers of one cluster manager.
+
+    A plugin registers its reader under ``containers``, keyed by the name of the manager's system.
+    """
 
     @property
     def starts(self) -> str:
@@ -65,11 +73,14 @@ class ContainerReader(Protocol):
         ...
 
     def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return a container's role, assuming that it is a server, or None if nothing points to this system."""
+        """Return the role of a container that is assumed to be a server, or None if nothing suggests this manager."""
         ...
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Put the settings of the cluster's containers into the draft, and report those that cannot be determined."""
+        """Import the containers' settings into ``draft``, the cluster description that is being built.
+
+        Also report the settings that cannot be determined.
+        """
         ...
 
 

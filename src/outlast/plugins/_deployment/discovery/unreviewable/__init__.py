@@ -17,7 +17,7 @@ from outlast.plugins._deployment.discovery.unreviewable.result import Unreviewab
 
 
 def describe(paths: Sequence[Path]) -> list[Unreviewable]:
-    """Describe files among which no cluster can be reviewed, the most useful result first.
+    """Describe what the files contain when they have no cluster that can be reviewed. The most useful result is first.
 
     The list is never empty.
     """
@@ -26,7 +26,7 @@ def describe(paths: Sequence[Path]) -> list[Unreviewable]:
 
 
 def describe_deployments(paths: Sequence[Path]) -> list[Unreviewable]:
-    """Like ``describe``, but return only the results that deploy a PostgreSQL cluster. The list may be empty."""
+    """Like ``describe``, but without the fallback for files that deploy no cluster. The list may be empty."""
     return _deployments_in(read_repository(paths))
 
 

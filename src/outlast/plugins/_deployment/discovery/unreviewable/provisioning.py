@@ -1,4 +1,7 @@
-"""Describes the other ways to write a cluster's files: configuration management, images, scripts and templates."""
+"""Recognises repositories that generate a cluster's files by means other than Ansible, Kubernetes or Compose.
+
+These are configuration management tools, container images, scripts and templates.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,11 @@ _OTHER_SETTINGS: Final = {
 
 
 def find_provisioning(repository: RepositoryFiles) -> list[Unreviewable]:
-    """Return the tool that writes a cluster manager's files, and Terraform if it writes an operator's resource."""
+    """Describe the provisioning code in a repository, in at most two results.
+
+    One is for the tool that writes a cluster manager's configuration files. The other is for Terraform code that
+    creates the cluster resource of a Kubernetes operator.
+    """
     return [*_for_manager(repository), *islice(_for_operator(repository), 1)]
 
 
@@ -74,7 +81,7 @@ def _for_manager(repository: RepositoryFiles) -> list[Unreviewable]:
 
 
 def _tool(repository: RepositoryFiles, manager: str, first: RepositoryFile) -> tuple[str, str, NextStep]:
-    """Return the kind of provisioning tool, the summary and the next step.
+    """Return the kind of provisioning tool, a phrase that describes the repository, and the command to suggest.
 
     Args:
         first: The file that writes the manager's settings, or else the first file that mentions the manager.

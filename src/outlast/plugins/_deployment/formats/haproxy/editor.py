@@ -1,4 +1,4 @@
-"""Edits of haproxy.cfg. Each changes one line by its number, and keeps its spacing and its comment.
+"""Builds edits of haproxy.cfg. An edit finds its line by number, and keeps that line's spacing and comment.
 
 An edit raises NotEditableError if the text to change is not literally on the line, for example because a
 variable holds it.
@@ -55,7 +55,7 @@ def set_arguments(at: At, kept: int, arguments: str) -> Edit:
 
 
 def replace_text(at: At, old: str, new: str, *, start: int = 1) -> Edit:
-    """Return the edit that replaces ``old`` with ``new`` in the first word that contains it, from index ``start``."""
+    """Return the edit that replaces ``old`` with ``new`` once on a line. The first ``start`` words are skipped."""
 
     def change(line: str) -> str:
         for word in written_words(line)[start:]:
@@ -94,7 +94,7 @@ def add_line_before(at: At, new: str) -> Edit:
 
 
 def add_to_section(section: Section, new: str) -> Edit:
-    """Return the edit that adds a line right after a section's header, where no conditional block can hide it."""
+    """Return the edit that adds a line right after a section's header, ahead of any ``.if`` block in the section."""
 
     def edit(text: str) -> str:
         first = section.lines[0].at if section.lines else section.at
@@ -105,7 +105,7 @@ def add_to_section(section: Section, new: str) -> Edit:
 
 
 def copy_server(at: At, name: str, old_host: str, new_host: str) -> Edit:
-    """Return the edit that adds a server like the one on a line, with another name and host."""
+    """Return the edit that duplicates a ``server`` line, and gives the copy another name and host."""
 
     def change(line: str) -> str:
         copy = line[: written_words(line)[-1].end()]

@@ -15,7 +15,10 @@ from outlast.config.importers.base import At
 from outlast.plugins._deployment.formats.haproxy.words import split_address
 
 WRITE, READ = "write_check", "read_check"
-"""The two roles of a backend. Each value is the name of the lab setting for that role's health check path."""
+"""The two roles of a backend.
+
+Each value is also the key, in a cluster file's ``haproxy`` section, that sets the health check path for that role.
+"""
 
 PATRONI_PORT: Final = 8008
 WRITE_PATHS: Final = ("primary", "master", "leader", "read-write")
@@ -45,7 +48,10 @@ _FLAGS: Final = re.compile(
 _COMMON_OPTIONS: Final = re.compile(
     r"check|check-ssl|port|addr|(fast|down)?inter|rise|fall|on-marked-down|maxconn"
 )
-"""Server options that are never treated as the value of the preceding word, which may be an unknown flag."""
+"""Common server options, which are never read as the value of the preceding word.
+
+That word may be an option that this parser does not know, and that takes no value.
+"""
 _OPPOSITES: Final = {"enabled": "disabled", "disabled": "enabled"}
 _REQUEST: Final = re.compile(r"(?:GET|OPTIONS|HEAD) (/\S*)")
 _PATH: Final = re.compile(r"(?:GET|OPTIONS|HEAD|https?://[^/]+)?(/\S*)")
@@ -125,7 +131,11 @@ class Server:
 
     @property
     def database_host(self) -> str:
-        """The host of the PostgreSQL server. For a pooler whose health check goes to another host, that other host."""
+        """The host of the PostgreSQL server.
+
+        If this server is a pooler and its health check goes to another host (``addr``), that host is assumed to run
+        PostgreSQL.
+        """
         checked = self.option("addr")
         return checked if self.is_pooler and checked not in _LOCAL else self.host
 
@@ -221,7 +231,11 @@ class Section:
         return steps
 
     def _check_lines(self) -> list[Line]:
-        """Return the health check's ``option`` line and rules. The section's own lines replace all inherited ones."""
+        """Return the health check's ``option`` line and its rules.
+
+        If the section has any such lines of its own, they replace the inherited ones. The exception is an inherited
+        ``option httpchk`` line, which is kept if ``loses_request`` is true.
+        """
         check = self.check
         keyword = _CHECK_RULES.get(check.words[1]) if check else None
         if check is None or keyword is None:
@@ -246,7 +260,7 @@ class Section:
 
     @cached_property
     def role_step(self) -> CheckStep:
-        """The step that asks for a server's role, or else the first that sends a request."""
+        """The check step that asks whether a server is a primary or a standby, or else the first HTTP request."""
         return min(
             self.steps,
             key=lambda step: (
@@ -355,7 +369,7 @@ def _addresses(line: Line) -> Iterator[tuple[str, str, int | None]]:
 
 
 def _is_step(rule: Line) -> bool:
-    """Return whether a check rule is a step, which replaces the inherited rules.
+    """Return whether an ``http-check`` or ``tcp-check`` rule is a step of the check, and so replaces inherited rules.
 
     ``http-check disable-on-404`` and ``send-state`` are only options, and keep the inherited rules.
     """
