@@ -91,6 +91,8 @@ nav:
       - reference/json.md
       - reference/consistency-models.md
       - reference/isolation-levels.md
+      - reference/compose.md
+      - reference/kubernetes.md
       - reference/limits-and-formats.md
       - reference/glossary.md
       - reference/benchmarks.md
