@@ -110,7 +110,7 @@ def _execute_in_lab(cluster: ClusterHandle, statement: sql.Composed) -> None:
 
 
 def wait_until_usable(cluster: ClusterHandle, route: str | None) -> None:
-    """Wait for a healthy cluster, and for a proxy to notice its primary. Raises ClusterError."""
+    """Wait until the cluster is healthy and Django's address leads to the primary. Raises ClusterError."""
 
     def reaches_primary() -> bool:
         with psycopg.connect(_dsn(cluster, route), autocommit=True) as connection:

@@ -28,7 +28,7 @@ class DjangoPlugin:
     Args:
         start: Starts the cluster that pytest's ini file configures.
         check_marker: Raises ConfigError if a test's marker asks for a different cluster.
-        route: The route through which Django connects, if any.
+        route: The proxy or other route through which Django connects, such as ``haproxy``, or None for the default.
         changes_settings: False if the project's own fixture points Django at the cluster.
     """
 
@@ -69,7 +69,7 @@ class DjangoPlugin:
     def pytest_runtest_protocol(self, item: pytest.Item) -> None:
         """Add this plugin's fixtures to a database test.
 
-        Overriding pytest-django's fixtures instead would conflict with a project's own overrides.
+        The alternative, overriding pytest-django's fixtures, would conflict with a project's own overrides.
         """
         if self._cluster is not None:
             self._cluster._database = self._database if uses_database(item) else None
@@ -122,9 +122,10 @@ class DjangoPlugin:
 
     @pytest.fixture(scope="session")
     def _ha_django_cluster(self, request: pytest.FixtureRequest) -> Iterator[ClusterHandle]:
-        """The session's cluster.
+        """The cluster that all Django tests in the session share.
 
-        This fixture outlives ``ha_cluster``, which a non-Django test may set up differently.
+        It is separate from the ``ha_cluster`` fixture, because pytest may tear that fixture down and set it up
+        differently for a non-Django test.
         """
         with self._start(request) as self._cluster:
             yield self._cluster

@@ -59,8 +59,9 @@ def check(
     """Check a history against a consistency model.
 
     Args:
-        path_or_text: A file, a directory or the history itself. A string is the history if it has a line break, or if
-            it names no file and starts like a history.
+        path_or_text: The path of a file or directory, or the text of the history itself. A string is treated as
+            text if it contains a line break, or if it is not an existing path and begins like a known history
+            format.
         format: One of ``FORMATS``. By default, it is detected.
         model: One of ``MODELS``. It is optional if the format implies a model.
         consistency: The isolation level, for transactions.

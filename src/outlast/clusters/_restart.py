@@ -19,7 +19,7 @@ from outlast.systems.wait import wait_for
 
 
 async def start_on_request(cluster: Cluster, name: str) -> None:
-    """Start a member at the user's request, even if the cluster deliberately stopped it."""
+    """Start a member at the user's request, even if the member was stopped on purpose and would otherwise stay down."""
     await (
         cluster.start_services(name) if isinstance(cluster, HasSealedHosts) else start_member(cluster, name)
     )

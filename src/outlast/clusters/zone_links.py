@@ -1,4 +1,7 @@
-"""Applies the conditions of the links between a cluster's zones, as network rules that last as long as the lab."""
+"""Applies the configured latency, loss and bandwidth between a cluster's zones.
+
+The resulting network rules last as long as the lab.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from outlast.systems.base import Cluster
 
 
 def zone_hosts(cluster: Cluster, zone: str) -> tuple[str, ...]:
-    """Return the members of a zone that have a host. A service that this machine cannot run has no host."""
+    """Return the members of a zone that have a host in the lab. Services that this machine cannot run have none."""
     return tuple(name for name in cluster.spec.zones[zone] if name in cluster.lab.hosts)
 
 

@@ -26,13 +26,14 @@ class SystemTraits:
         has_servers: Whether the nodes are PostgreSQL servers.
         dcs: The name of the system that serves as the DCS, such as "etcd", or None if no DCS is used.
         default_services: The kinds of service that are added to a cluster that does not list them.
-        routes: The names of the routes that the system itself provides.
-        builds: The programs for which ``bin`` may name the user's own build.
-        has_shards: Whether ``shards`` may be more than 1.
-        has_standby_clusters: Whether ``standby_cluster`` may be set.
+        routes: The names of the client routes (ways to reach the cluster, such as a load balancer) that are part of
+            the system itself.
+        builds: The programs that the user may replace with their own build, through the cluster file's ``bin`` key.
+        has_shards: Whether the cluster file may set ``shards`` to more than 1.
+        has_standby_clusters: Whether the cluster file may set ``standby_cluster``.
         has_hostnames: Whether the members can advertise host names instead of addresses.
         adapts_sync: Whether the cluster manager reduces the required number of synchronous standbys when too few
-            exist. This includes quorum mode, but not strict mode.
+            exist. This applies in quorum mode too, but not in strict mode.
         virtual_address: A function that returns the virtual IP address of a ``ClusterSpec``, or None if the cluster
             has no such address.
         runs_user_files: Whether the lab runs the user's own configuration files. These files then determine the

@@ -51,10 +51,10 @@ def until_conflict(drill: DrillSpec) -> UntilConflict | None:
 def with_overrides_first(document: Document, written: Document, overrides: Sequence[str]) -> Document:
     """Replace ``until: recovered`` with ``until: duration`` if the overrides call for the full duration.
 
-    The ``until`` in a drill file suits only the experiment as it was written. The drill therefore runs for its full
-    duration if an override changes the duration, the timeline or the set of workloads. The same applies if an
-    override changes the checks and any check is measured over the entire run. An override of ``until`` itself
-    always takes precedence.
+    A drill file's ``until: recovered`` was chosen for the drill as it is written, and may not suit a modified
+    drill. The drill therefore runs for its full duration if an override changes the duration, the timeline or the
+    set of workloads. The same applies if an override changes the checks and any check is measured over the entire
+    run. An override of ``until`` itself always takes precedence.
 
     Args:
         document: The drill with the overrides applied.

@@ -27,11 +27,12 @@ _MODEL_OUTAGE_S: Final = 30.0
 
 
 def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) -> History:
-    """Build a test history from a short text. Consecutive invocations and completions are one second apart.
+    """Build a test history from a short text. Each invocation or completion is 1 s after the previous event.
 
     Args:
         text: One line for each event or operation, such as ``0 does append 7``: see ``history/sketch.py``.
-        final: The values that the final read found, by function name, or None for no final read.
+        final: The values that were found in the database at the end of the run, keyed by the operation that wrote
+            them, such as ``append``. None means that the database was not read at the end.
     """
     ops = sketch(text)
     ops = replace(ops, invoke_ns=ops.invoke_ns * NS_PER_S, complete_ns=ops.complete_ns * NS_PER_S)

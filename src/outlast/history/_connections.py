@@ -1,6 +1,7 @@
-"""The connection probe's log of attempts.
+"""The log of the connection probe, a client that repeatedly opens a new connection and commits a write.
 
-The probe appends one JSON array per line, so no finished attempt is lost if the probe is killed.
+The probe appends one JSON array per attempt, each on its own line, so no finished attempt is lost if the probe is
+killed.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ AttemptOutcome = Literal["committed", "refused", "unanswered", "probe-failed"]
 
 
 class ConnectionAttempt(NamedTuple):
-    """One attempt to open a connection through the route and commit on it.
+    """One attempt to open a new connection to the clients' address and commit a write on it.
 
     Attributes:
         start_ns: The monotonic time at which the attempt began.
@@ -40,16 +41,17 @@ class ConnectionAttempt(NamedTuple):
 
 
 def read_attempts(folder: Path) -> tuple[ConnectionAttempt, ...]:
-    """Return a run's attempts, sorted by start time, or () if the run had no probe. Raises HistoryError."""
+    """Return a run's connection attempts, sorted by start time, or () if it logged none. Raises HistoryError."""
     return tuple(sorted(_read(folder / CONNECTIONS_FILE, 0)[0]))
 
 
 class ConnectionWatch:
-    """Follows the log of a running connection probe.
+    """Follows the growing log of a run's attempts to open a new connection and commit on it.
 
     Attributes:
         commits: How many attempts have committed.
-        failing_since_ns: The start of the first attempt that has failed since the last commit, or 0.
+        failing_since_ns: The start of the earliest attempt that has failed since the last commit. It is 0 if none
+            has failed since then, or if no attempt has committed yet.
     """
 
     def __init__(self, folder: Path) -> None:

@@ -1,8 +1,12 @@
-"""Where a run stores the settings for its log rules."""
+"""The key under which a run stores extra settings for the rules that find a failure's cause in the logs."""
 
 from __future__ import annotations
 
 from typing import Final
 
 RULE_SETTINGS: Final = "rule_settings"
-"""The key of the run note with the settings that the log rules need and the cluster file does not contain."""
+"""A key in a run's ``notes``.
+
+Its value holds settings that are not in the cluster file, but are needed by the rules that find a failure's cause
+in the logs.
+"""

@@ -27,7 +27,8 @@ class StreamStarted:
         confirmed_lsn: The highest position that the consumer had confirmed to any server.
         slot_lsn: The slot's ``confirmed_flush_lsn``.
         created: Whether the slot was missing, so that the consumer created it.
-        origin: Whether the consumer is a subscriber server, whose offset comes from its replication origin.
+        origin: Whether the consumer is a PostgreSQL server with a subscription. If so, ``offset_lsn`` comes from
+            that server's replication origin.
     """
 
     node: str

@@ -233,8 +233,9 @@ class Recorder:
     def _seal(self) -> None:
         """Switch to the other half of the double buffer, and write the completed operations to the stream as a batch.
 
-        The open operations are first copied to the other half. The order of these steps matters. Wherever the
-        process is killed, the rules in ``tail.py`` must count every operation exactly once.
+        The open operations are first copied to the other half. The order of these steps matters: at whichever point
+        the process is killed, a reader that follows the rules in ``tail.py`` must find every operation exactly
+        once.
         """
         full, fresh = self._tail.halves[self._half], self._tail.halves[1 - self._half]
         used = full.rows[: self._row // ROW_BYTES]

@@ -1,4 +1,7 @@
-"""The registry of routes that plugins offer, and functions that find the routes of a cluster."""
+"""The registry of routes, and functions that find the routes of a cluster.
+
+A route is a way for clients to reach the database: directly with libpq, or through a proxy such as HAProxy.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +38,10 @@ DEFAULT_ROUTE: Final = "libpq"
 
 
 def refused(spec: ClusterSpec) -> str | None:
-    """Return why a route or a service rejects the cluster's settings, or None.
+    """Return why the cluster's settings are invalid for its client route or for a service such as HAProxy, or None.
 
-    The services of every route are checked, even if the cluster lacks them, because a drill may add them.
+    Every service that any route needs is checked, even if the cluster lacks that service, because a drill may add
+    it.
     """
     if (own := spec.client_route) and own not in spec.traits.routes and not _has_services(spec, own):
         return f"client_route: the cluster lacks the services for the route {own}; add them, or set client_route=null"
@@ -63,7 +67,7 @@ def own_route(cluster: Cluster) -> str:
 
 
 def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
-    """Return the spec with any missing services of a route added.
+    """Return the spec with the services that the route ``kind`` needs, such as HAProxy, added if they are missing.
 
     Raises:
         UnavailableError: One of the route's services cannot run here.
@@ -102,7 +106,10 @@ def routes(cluster: Cluster) -> tuple[RouteView, ...]:
 
 
 def route(cluster: Cluster, kind: str, role: Role) -> RouteView:
-    """Return the cluster's route of this kind to a role. Raises UnavailableError if there is no such route."""
+    """Return the cluster's route of type ``kind`` that leads to nodes with ``role``.
+
+    Raises UnavailableError if there is no such route.
+    """
     views = routes(cluster)
     for view in views:
         if view.name == f"{kind}-{role}":

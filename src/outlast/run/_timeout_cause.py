@@ -1,4 +1,4 @@
-"""Explains a failover that missed its limit because the manager's timeouts allow a longer one."""
+"""Explains a slow failover when the cluster manager's timeouts allow more downtime than the drill's limit does."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 TIMEOUTS_EXCEED_LIMIT: Final = "timeouts-exceed-limit"
-"""The ID of this cause. The cause is derived from the settings alone, so log rules never replace it."""
+"""The ID of the cause that ``timeout_cause`` returns.
+
+That cause follows from the settings alone, so a cause that is found in the logs never replaces it.
+"""
 
 
 def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Cause:
@@ -26,7 +29,8 @@ def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Caus
         f"take up to {model.outage_s:g} s ({model.reason})."
     )
     kind = system(spec.system)
-    # If even the earliest detection comes too late, an idle machine would miss the limit too.
+    # If even the earliest possible detection of the failure exceeds the limit, the settings alone are to blame. The
+    # limit would then be missed whether or not this machine was overloaded.
     is_certain = kind.knob is not None and kind.knob.rule_s(spec)[0] > limit_s
     cause = Cause(TIMEOUTS_EXCEED_LIMIT, sentence, permanent=is_certain)
 
@@ -40,7 +44,10 @@ def timeout_cause(spec: ClusterSpec, model: OutageModel, limit_s: float) -> Caus
 
 
 def _deciding_setting(spec: ClusterSpec) -> str:
-    """Return the timeout that decides how soon the manager fails over, with its value: ``ttl: 30``."""
+    """Return the name and value of the timeout that decides how soon a failover starts, such as ``ttl: 30``.
+
+    If that timeout is unknown, return a general phrase instead.
+    """
     knob = system(spec.system).knob
     if knob is not None:
         key = knob.timing(spec, knob.steps[0])[0].partition("=")[0]

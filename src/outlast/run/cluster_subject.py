@@ -1,6 +1,6 @@
-"""The run loop's ``Subject`` for a cluster.
+"""Adapts a cluster to ``Subject``, the interface through which ``run_loop`` handles the target of a run.
 
-It observes the cluster, publishes the live status, waits for recovery and checks the result.
+The adapter observes the cluster, publishes the live status, waits for recovery and checks the result.
 """
 
 from __future__ import annotations
@@ -42,12 +42,16 @@ SEEN_TIMEOUT_S: Final = 3.0
 
 
 class ClusterSubject(Subject):
-    """The cluster under test during one run. The run's driver may use the public attributes.
+    """The cluster under test during one run.
+
+    The ``RunDriver``, which injects the run's faults, may use the public attributes.
 
     Attributes:
         watch: Measures how overloaded this machine is.
-        feature_watch: Checks that the cluster's features other than writes keep working.
-        fault_late_s: The longest delay with which a fault was injected. The driver sets it.
+        feature_watch: Checks that features such as synchronous replication and WAL archiving still work after the
+            faults.
+        fault_late_s: The longest time by which a fault was injected later than scheduled. The ``RunDriver`` sets
+            it.
     """
 
     def __init__(
@@ -78,7 +82,7 @@ class ClusterSubject(Subject):
         )
 
     async def run(self, driver: RunDriver) -> RunResult:
-        """Execute ``run_loop`` while publishing the live feed. Its exceptions propagate."""
+        """Execute ``run_loop``, and publish the run's live status meanwhile. Exceptions from ``run_loop`` propagate."""
         async with self._feed.publishing():
             try:
                 result = await run_loop(self, driver, self.request.say)
@@ -98,7 +102,11 @@ class ClusterSubject(Subject):
         return isinstance(self.cluster, CollectsLogs)
 
     def held(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return a context that enforces the drill's operator restrictions and keeps its permanent faults active."""
+        """Return a context manager that stops Outlast from repairing what the drill wants to leave broken.
+
+        Inside the block, the drill's restrictions on operator actions apply, and its never-healed faults stay
+        active. Those faults are healed when the block ends.
+        """
         return self.permanent.held()
 
     @contextlib.asynccontextmanager
@@ -125,7 +133,7 @@ class ClusterSubject(Subject):
                 yield
 
     async def within_limits(self, work: Coroutine[Any, Any, None]) -> None:
-        """Await work under the cluster's safety limits."""
+        """Await ``work``. If the cluster has safety limits and the run exceeds one, raise AbortedError."""
         await within_limits(self.cluster, self.folder / RECORDINGS, work)
 
     def load_began(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
@@ -137,7 +145,10 @@ class ClusterSubject(Subject):
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
-        """Wait until every node has rejoined, the observer has recorded the rejoin, and the features work again."""
+        """Wait until every node has rejoined the cluster and the observer has recorded that.
+
+        Then check that features such as synchronous replication and WAL archiving work again.
+        """
         self.request.say("waiting for all nodes to rejoin")
         self.cluster = lookup.reload(self.cluster)  # a node may have been added or removed during the run
         self.observer.look_closely()
@@ -151,9 +162,10 @@ class ClusterSubject(Subject):
         return rejoin_s, trouble
 
     async def _with_left_down(self, faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
-        """Return the faults, each with ``left_down`` set to its targets that only an operator would restart.
+        """Return the faults with ``left_down`` filled in: the targets that stay down until an operator restarts them.
 
-        Nothing is marked if the drill has operator actions of its own or limits the time to rejoin.
+        The run does not wait for those nodes to rejoin. The faults are returned unchanged if the drill has operator
+        actions of its own, or sets a ``rejoin_s`` limit.
         """
         drill, awaits_operator = self.prepared.drill, getattr(self.cluster, "_awaits_operator", None)
         if (
@@ -171,7 +183,7 @@ class ClusterSubject(Subject):
         return tuple(replace(fault, left_down=tuple(sorted(down & set(fault.targets)))) for fault in faults)
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
-        """Do the final read, check the history and store the run."""
+        """Read the data back from the cluster, check the history, and store the run."""
         record = replace(
             record,
             faults=await self._with_left_down(record.faults),

@@ -18,9 +18,9 @@ from outlast.timeout_scaling import scaled
 
 PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1
-"""The interval between probes, as a fraction of the fault's age.
+"""The interval between checks of a fault, as a fraction of the fault's age. ``PROBE_MAX_S`` caps the result.
 
-The interval can grow with time, because a supervisor restarts a process either soon or never.
+Frequent checks matter most at the start, because a supervisor restarts a killed process either soon or never.
 """
 PROBE_TIMEOUT_S: Final = 5.0
 _LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
@@ -66,9 +66,10 @@ async def _probe(fault: Fault, cluster: Cluster, injection: Injection) -> End | 
 async def explained(
     fault: Fault, cluster: Cluster, record: FaultRecord, records: Sequence[FaultRecord], target: str, end: End
 ) -> End:
-    """Return ``end`` with its time filled in and its cause corrected.
+    """Return ``end``, which describes how a fault ended, with its time filled in and its cause corrected.
 
-    If another step or a watchdog reset ended the fault, the end is not reported as ``LEAKED``.
+    ``LEAKED`` means that a fault ended early for no known reason. It becomes ``INTERRUPTED`` if another fault or
+    its healing explains the end, and ``RECOVERED`` if the host was reset, for example by a watchdog.
     """
     from outlast.checkers.availability.rejoin import (
         WIRES,  # imported lazily: the module loads numpy, which `inject` does not need

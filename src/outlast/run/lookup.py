@@ -21,12 +21,18 @@ _KINDS: Final = {
     "matrix.json": "is a matrix, not a single run",
     "live.json": "has not finished",
 }
-"""The files that mark a directory as a result, each with the reason why it is not a finished run, if any."""
+"""The files whose presence marks a directory as a stored result.
+
+Each file maps to the reason why such a directory is not a single finished run, or to "" if it is one.
+"""
 _STARTED: Final = re.compile(r"\d{8}T\d{6}Z")
 
 
 def directory_with(file: str, text: str) -> Path | None:
-    """Return the directory that ``text`` refers to, as a path or a run's name, if it contains ``file``."""
+    """Return the directory that ``text`` names, if that directory contains ``file``. Otherwise return None.
+
+    ``text`` may be a path or the name of a stored run.
+    """
     for place in (Path(text), run_folder(text)):
         with contextlib.suppress(OSError, ValueError):  # name too long, permission denied, or a NUL byte
             if (place / file).is_file():
@@ -52,9 +58,8 @@ def resolve_last(text: str) -> str:
         if latest and started != latest[0][0]:
             break
         if (marker := _marker(str(folder))) is not None:
-            latest.append(
-                (started, (folder / marker).stat().st_mtime_ns, folder)
-            )  # a run's name has a resolution of one second, so the modification time breaks ties
+            # The start time in a run's name has a resolution of one second, so the modification time breaks ties.
+            latest.append((started, (folder / marker).stat().st_mtime_ns, folder))
     if not latest:
         raise ConfigError(
             f"cannot find the last run: no runs are stored in {runs_folder()}",

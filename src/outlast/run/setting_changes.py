@@ -33,7 +33,9 @@ _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
 def with_setting_change(
     finding: Finding, rule: CauseRule, document: RunDocument, settings: Mapping[str, str] | None = None
 ) -> Finding:
-    """Add a suggested change of settings, with its cost, to a failed finding's cause, if a remedy is known.
+    """Return ``finding`` with a suggested change of settings, and the cost of that change, added to its cause.
+
+    The finding is returned unchanged if it did not fail or if no remedy is known.
 
     Args:
         finding: A finding whose cause has been identified.
@@ -64,14 +66,20 @@ def _advised(
             changed = {key: value for key, value in remedy.settings.items() if not _has(settings, key, value)}
             if any(key.rpartition(".")[2] in rule.changes for key in changed):
                 return replace(cause, change=SettingChange(changed, remedy.cost))
-    if rule.remedy:  # keep the cause's remedy, which is empty if the cluster already follows it
+    # The rule has its own advice, so do not add the system's general advice. ``cause.remedy`` is empty here if the
+    # cluster already follows the rule's advice.
+    if rule.remedy:
         return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
     return replace(cause, remedy=cause.remedy or advice)
 
 
 def _has(settings: Mapping[str, str], key: str, value: object) -> bool:
-    """Return whether a key already has this value, both in the cluster file and in the program that it configures."""
+    """Return whether the run already had ``key`` set to ``value``.
+
+    ``settings`` may list a key twice: under its name in the cluster file (``postgresql.parameters.X``) and under
+    its name in the program (``postgresql.X``). If both are listed, both must match.
+    """
     names = (key, key.replace(".parameters.", "."))
     return {normalized_value(settings[name]) for name in names if name in settings} == {
         normalized_value(str(value))

@@ -1,11 +1,11 @@
-"""Information that passes between a command and the lab that it starts, outside the cluster spec."""
+"""Values that a command and the lab that it starts exchange during startup, and that are not in the cluster spec."""
 
 from __future__ import annotations
 
 from contextvars import ContextVar
 
 ONLY_OWN_CLIENTS: ContextVar[bool] = ContextVar("only_own_clients", default=False)
-"""Whether new labs have only generated passwords and only Outlast's own libpq clients.
+"""Whether a new lab's passwords are all generated, and its only clients are Outlast's own libpq clients.
 
 Such a lab can use a cheap password hash, which makes logins faster.
 """

@@ -1,4 +1,4 @@
-"""The types through which a system supplies ``outlast assess`` with failures to test and with remedies."""
+"""The types with which a plugin tells ``outlast assess`` which failures to test and which remedies to try."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ class FailureMode:
         drill: The drill that injects the failure. Its ``name`` identifies the failure, and its ``title`` describes
             the failure.
         origin: Where the failure comes from: the standard set, a known weakness or a simulation.
-        tolerated: Whether the cluster should keep its primary, so that a failover is a finding.
+        tolerated: Whether the cluster should ride out the fault and keep its primary. A failover is then reported
+            as a finding.
         needs_failover: Whether the fault lasts so long that another node should take over before the fault is
             healed.
         needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "". The text
@@ -32,10 +33,11 @@ class FailureMode:
             remaining risk and does not fail the assessment. Set it only for a known weakness that no setting has
             prevented in testing, or for the loss of the only proxy's host.
         needs_rto: Unused, and kept for compatibility. Use ``extra_outage_s`` for a stall that the settings allow.
-        unseen_loop_s: How much later the manager might notice the fault, depending on the phase of its main loop.
-            Outlast cannot observe that phase.
-        extra_outage_s: How much longer than an ordinary failover the settings let this outage last. It raises the
-            default downtime limit, but not an RTO that the user specified.
+        unseen_loop_s: How many seconds later the cluster manager might have noticed the fault, had the fault come
+            at another point in the manager's polling cycle. Outlast cannot observe where in that cycle a fault
+            lands.
+        extra_outage_s: The seconds by which the cluster's settings allow this outage to exceed an ordinary
+            failover. They are added to the default downtime limit, but not to an RTO that the user specified.
         assumes: A description of what the lab does on the user's behalf in this failure, such as restarting a
             process, or "".
     """
@@ -62,8 +64,8 @@ class ObservedSymptom:
         causes: The names of the causes that the run's report identifies.
         rto_s: The user's recovery time objective, or None if the user did not specify one.
         _outlasted_failover: Whether the outage never ended, although another node had been promoted.
-        _is_untestable: Whether remedies cannot be verified by a run. The system may then propose only remedies for
-            the identified cause.
+        _is_untestable: Whether the assessment is unable to test remedies, because it cannot change the cluster's
+            settings. The system should then leave out guesses, and propose only remedies for an identified cause.
     """
 
     kind: FindingKind
@@ -83,8 +85,9 @@ class Remedy:
     Attributes:
         settings: The new values, keyed by the cluster file keys that ``--set`` accepts.
         cost: What the user gives up by making the change.
-        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggests
-            corrections, such a remedy is tried only after an attempt without it has failed.
+        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review has
+            suggested corrections, those are first tried without this remedy, which is used only if that attempt
+            fails.
     """
 
     settings: Mapping[str, object]

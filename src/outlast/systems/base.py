@@ -87,7 +87,10 @@ class RouteView:
 
 @dataclass(frozen=True, slots=True)
 class HealthCheck:
-    """An HTTP health check for a load balancer. A node with the role answers ``OPTIONS path`` on ``port`` with 200."""
+    """An HTTP health check with which a load balancer finds the nodes that have a certain role.
+
+    Such a node answers ``OPTIONS path`` on ``port`` with status 200.
+    """
 
     port: int
     path: str
@@ -126,7 +129,8 @@ class OutageModel:
     Attributes:
         outage_s: The longest downtime after the loss of a primary, according to the manager's documentation.
         reason: How that figure was calculated, for the report.
-        relink_s: Extra time to rejoin after a partition, if members are slow to notice dead connections.
+        relink_s: Extra seconds that a member needs to rejoin after a partition, if the system is slow to notice
+            dead connections.
         fails_over: False if the settings rule out an automatic failover.
     """
 
@@ -166,7 +170,7 @@ class Cluster(Protocol):
         ...
 
     async def start_node(self, node: str) -> None:
-        """Start the processes that a fault stopped on a node whose host is on."""
+        """Start any of the node's processes that a fault has stopped. The node's host must be powered on."""
         ...
 
 
@@ -181,7 +185,7 @@ class HasPrimary(Protocol):
 
 @runtime_checkable
 class HasServers(Protocol):
-    """A cluster of PostgreSQL servers that Outlast can connect to directly, bypassing routes and network faults."""
+    """A cluster of PostgreSQL servers that Outlast can connect to directly, bypassing proxies and network faults."""
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0

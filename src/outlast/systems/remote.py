@@ -1,4 +1,7 @@
-"""Capabilities of a cluster whose nodes an orchestrator replaces, and whose clients reach it through one address."""
+"""Optional interfaces for clusters that run under an orchestrator such as Kubernetes.
+
+The orchestrator replaces the nodes of such a cluster, and clients reach the cluster through one shared address.
+"""
 
 from __future__ import annotations
 
@@ -9,20 +12,21 @@ from outlast.errors import AbortedError
 from outlast.history.history import Said
 
 SESSION_RATE_PER_S: Final = 5.0
-"""The default rate of operations for a session that a cluster pins to a node."""
+"""The default operations per second of a pinned session, which is a client that stays connected to one node."""
 SESSION_QUERY_TIMEOUT_S: Final = 60.0
-"""The query timeout of a session that is pinned to a node, in seconds.
+"""The query timeout, in seconds, of a session that stays connected to one node.
 
-It is long so that the session outlasts a stalled commit, because the node may refuse a new connection by then.
+The timeout is long so that the session survives a stalled commit. If the session were dropped, the node might
+refuse a new connection.
 """
 
 
 @runtime_checkable
 class PinsSessions(Protocol):
-    """A cluster that adds a long-lived session on each node to every workload, unless a drill sets ``pinned: off``.
+    """A cluster on which every workload also gets "pinned" sessions: one long-lived session on each node.
 
-    After the shared address has moved to a new primary, only these sessions can reveal that the old primary still
-    accepts commits.
+    After the clients' shared address has moved to a new primary, only these sessions can reveal that the old
+    primary still accepts commits. A drill turns them off with ``pinned: off``.
     """
 
     @property
@@ -39,7 +43,7 @@ class CollectedLogs:
         events: The orchestrator's events about the nodes, in time order. The ``log`` field of an event holds its
             type and reason.
         notes: Caveats for the report, such as a log that could not be read.
-        system: The name of the system whose log rules apply to the logs, or "".
+        system: The name of the system whose rules are used to find the cause of a failure in these logs, or "".
     """
 
     events: tuple[Said, ...] = ()
@@ -52,13 +56,19 @@ class CollectsLogs(Protocol):
     """A cluster that copies its nodes' remote logs to the local files that ``HasLogs.log_files`` returns."""
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
-        """Return the events since a monotonic time. The call has a timeout, and reports any failure as a note."""
+        """Return the orchestrator's events since the monotonic time ``since_ns``.
+
+        The call has a timeout. A failure is reported in the result's ``notes`` and is not raised.
+        """
         ...
 
 
 @runtime_checkable
 class IsRelayed(Protocol):
-    """A cluster that is reached through a relay that Outlast runs. A relay failure is not a cluster failure."""
+    """A cluster that Outlast reaches through its own TCP forwarder, the "relay".
+
+    A failure of the relay must not be blamed on the cluster.
+    """
 
     def route_trouble(self, since_ns: int) -> str:
         """Describe how the relay has failed since a monotonic time, or return "" if it has not."""
@@ -66,6 +76,9 @@ class IsRelayed(Protocol):
 
 
 def require_sound_route(cluster: object, since_ns: int) -> None:
-    """Raise AbortedError if Outlast's relay has failed since a monotonic time, which invalidates the measurements."""
+    """Raise AbortedError if the relay (Outlast's TCP forwarder to the cluster) has failed since ``since_ns``.
+
+    Such a failure invalidates the run's measurements.
+    """
     if isinstance(cluster, IsRelayed) and (trouble := cluster.route_trouble(since_ns)):
         raise AbortedError(f"aborted: {trouble}")

@@ -39,7 +39,8 @@ class Steps:
     """Counts the points at which Outlast can be interrupted.
 
     Attributes:
-        at: A callback that receives the number of each step. It may raise an exception or cancel the task.
+        at: A callback that is called at each interruption point, with the count so far. It may raise an exception
+            or cancel the task.
     """
 
     def __init__(self) -> None:
@@ -55,7 +56,7 @@ class Steps:
 
 
 class Stepped:
-    """A proxy that adds a step before and after each coroutine method of an object."""
+    """A proxy that lets a test interrupt the caller before and after each coroutine method of the wrapped object."""
 
     def __init__(self, inner: object, steps: Steps) -> None:
         self._inner = inner
@@ -238,7 +239,7 @@ class SimulatedHost:
             self.server.sessions.append(command.partition("application_name=")[2].split()[0])
 
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
-        """Simulate the two programs that faults run: one reads the start time of init, and one times the disk."""
+        """Simulate the two programs that faults run: ``cat``, to read init's start time, and ``time-disk``."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         if program.name == "cat":
@@ -295,7 +296,7 @@ class SimulatedLab:
     name: str = "simulated"
 
     def lacks(self, _ability: Ability) -> str | None:
-        """Return None: the simulated hosts support every ability."""
+        """Return None, which means that no ability is missing: the simulated hosts support them all."""
         return None
 
 

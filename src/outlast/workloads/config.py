@@ -1,4 +1,4 @@
-"""The contract between the runner and a worker process: one JSON file."""
+"""The configuration of a workload's worker process, which Outlast passes to the worker as one JSON file."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ class WorkerConfig:
         dsn: Where to connect. For libpq, this is a connection string without a password. With several hosts
             and ``target_session_attrs=read-write``, the clients follow the primary. Other protocols usually
             take ``host:port,host:port``.
-        clients: The number of clients. Each has one open operation at a time. Client i is process
-            ``first_process + i`` in the history. Process ``first_process + clients`` records the operations
-            that no client was free to send.
+        clients: The number of clients. Each has one open operation at a time. In the history, client i has the
+            process ID ``first_process + i``. The extra ID ``first_process + clients`` is used for operations that
+            were due but not sent, because all clients were busy.
         workload: The workload's name in ``WORKLOADS``.
         seed: Determines every random choice.
         rate_per_s: The combined rate of all clients (open loop), or None for as fast as possible (closed
@@ -53,19 +53,23 @@ class WorkerConfig:
         drain_s: How long open operations may take to finish after the worker is stopped.
         pause_s: The pause between two operations of a client in a closed loop.
         level: The isolation level of operations that are transactions, spelled as in a drill.
-        reads_only, params, epoch_ns: See ``Options``.
+        reads_only, params, epoch_ns: Passed on to the workload's generator in its ``Options``: whether the clients
+            only read, the workload's parameters, and a monotonic start time that all clients share.
         argv: The command of a workload that is an external program. It runs in ``folder``.
-        transport: The kind of the route: ``libpq``, or the protocol of a registered client.
+        transport: The protocol that the clients speak: ``libpq``, or the name under which a plugin registered
+            another client.
         client_config: The path of the client's TLS and SASL properties, or "" for plaintext.
         pinned: Whether the clients stay connected to the DSN's single address, whichever node is the leader.
         target: What the clients write to: a topic, a key prefix or a subscriber.
-        nodes: The nodes' names by address, for the recording.
-        nodes_file: The path of a JSON file with names by address, or "". The file is rewritten when nodes are
-            replaced.
+        nodes: Maps each node's address to its name, so that the recording can name the node that served an
+            operation.
+        nodes_file: The path of a JSON file that maps addresses to node names, or "". The file is rewritten when
+            nodes are replaced.
         refused: SQL functions that the servers do not allow, so the clients' statements must avoid them.
-        probe_dsns: The route's DSN for each client machine, if this worker also runs a probe that tests whether new
+        probe_dsns: One DSN for each client machine, or empty. If there are any, the worker also runs the
+            "connection probe", which repeatedly opens a new connection and commits a write, to test that new
             connections work.
-        probe_period_s: How long the connection probe pauses after a commit.
+        probe_period_s: How long the connection probe (see ``probe_dsns``) pauses after a successful commit.
         probe_timeout_s: The connect timeout of the connection probe, if the user set one, or else 0.
         probe_table: The table to which the connection probe writes.
         schema: The schema with which statements must qualify table names, or "" to rely on the search path.
@@ -119,12 +123,16 @@ class WorkerConfig:
         return self.clients + 1
 
     def node_name(self, served_by: str) -> str:
-        """Return the node name for the name or address with which a server identified itself.
+        """Return the name of the node that served an operation. This method may read ``nodes_file``.
 
-        ``served_by`` may end in ``@`` and the server's start time. For an unknown address, only that suffix is
-        returned, and readers of the recording resolve it to a name. Recording the address itself would make one
-        node look like two writers. As an exception, a worker without a ``nodes_file`` returns the address if there
-        is no suffix or if ``nodes`` is empty. This method may read ``nodes_file``.
+        ``served_by`` is how the server identified itself: a node name, or an address that may be followed by ``@``
+        and the server's start time.
+
+        If the address is unknown, only that ``@`` suffix is returned, and readers of the recording resolve the
+        suffix to a name. Recording the address itself would make one node look like two writers.
+
+        There is one exception. A worker without a ``nodes_file`` returns the unknown address if there is no suffix,
+        or if ``nodes`` is empty.
         """
         if served_by in self.nodes.values():
             return served_by

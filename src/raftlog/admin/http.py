@@ -25,7 +25,10 @@ BODY_MAX: Final = 256 << 10
 CONNECTIONS_MAX: Final = 1_000
 """The limit on open connections. Further connections are closed immediately."""
 REQUEST_TIMEOUT_S: Final = 60.0
-"""The time limit for receiving a request, measured from the previous response, and for sending a response."""
+"""The time limit, in seconds, for receiving a request and, separately, for sending a response.
+
+The time for a request counts from the previous response, or from the start of the connection.
+"""
 _READ_BYTES: Final = 64 << 10
 
 

@@ -95,7 +95,7 @@ class RawNode:
 
     @property
     def first_index(self) -> int:
-        """The first index that entries() can return."""
+        """The lowest log index that ``entries()`` can return."""
         return self._raft.log.first_index
 
     @property
@@ -152,9 +152,9 @@ class RawNode:
             raise ValueError(f"{message.kind.name} is a local message and cannot come from a peer")
         raft = self._raft
         if message.kind in _ANSWERS:
-            # Requests are answered whoever sends them, because this node's configuration may be out of date.
-            # Replies count towards a quorum, so they are accepted only from a member whose store matches the
-            # configuration.
+            # A request is accepted from any sender, because this node's configuration may be out of date. A reply
+            # counts towards a quorum, so it is accepted only from a member whose data directory id (``store``)
+            # matches the configuration.
             if message.sender not in raft.progress or not raft.config.is_member(
                 message.sender, message.store
             ):
@@ -291,11 +291,11 @@ class RawNode:
         return ready
 
     def take_heartbeats(self) -> list[Message]:
-        """Remove and return the queued heartbeats and heartbeat replies, which may be sent while a Ready is stored.
+        """Remove and return the queued heartbeats and their replies, to be sent while a Ready is being written to disk.
 
-        They make no claim about the disk, and without them one slow sync would cause an election. If the disk
-        hangs, nothing is returned after _DISK_PATIENCE election timeouts, so that another leader is elected.
-        Source: etcd's raft, AsyncStorageWrites.
+        These messages promise nothing about what is stored, so they need not wait for the write. Without them, one
+        slow sync would cause an election. If the write takes more than _DISK_PATIENCE election timeouts, nothing is
+        returned, so that a leader with a hung disk is replaced. Source: etcd's raft, AsyncStorageWrites.
         """
         raft = self._raft
         if self._ticks_since_ready > _DISK_PATIENCE * raft.settings.election_ticks:

@@ -36,7 +36,10 @@ class Sync:
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat:
-    """A sign that a member is alive. ``commits`` is set if it comes from an offset commit instead of a Heartbeat."""
+    """An event that shows that a group member is alive.
+
+    ``commits`` is true if the event comes from an OffsetCommit request instead of a Heartbeat request.
+    """
 
     member: str
     instance: str | None

@@ -1,4 +1,7 @@
-"""Handles Produce requests. Invalid batches are rejected with Kafka's error precedence, and the rest are proposed."""
+"""Handles Produce requests: validates their batches, and proposes the valid ones to Raft.
+
+If a batch is invalid in several ways, it is rejected with the error that Kafka would report first.
+"""
 
 from __future__ import annotations
 
@@ -55,9 +58,10 @@ class ProduceService:
     def admit(
         self, user: User, run: ProduceRun, stream: bytearray, requests_max: int
     ) -> tuple[Shard, Partition] | None:
-        """Admit a run to the fast path, count its traffic, and return its shard and partition.
+        """Check whether ``run``, a sequence of Produce requests for one partition, can take the fast path.
 
-        Return None if the request must go through ``produce()`` instead.
+        If it can, count its traffic and return its shard and partition. Return None if its first request must go
+        through ``produce()`` instead.
 
         Args:
             stream: The bytes received after the run's first request. Requests that continue the run are
@@ -129,11 +133,12 @@ class ProduceService:
         return steps(), finish
 
     def in_sequence(self, partition: Partition, data: PartitionData, command: bytes) -> bytes:
-        """Return a batch's command, with a guard if it could overtake its producer's first batch (KAFKA-15591).
+        """Return ``command``, wrapped in a check if its batch could overtake the producer's first batch (KAFKA-15591).
 
-        A partition that has never had a batch cannot have forgotten a producer, so every producer must start
-        there at sequence 0. Whether an earlier batch is still in flight is known only when this batch is
-        applied, so the state machine makes the check (see ``commands.unless_first()``).
+        A partition that has never had a batch cannot have forgotten a producer, so every producer must start there
+        at sequence 0. A batch with a higher sequence is valid only if an earlier batch gets there first. That is
+        known only when the batch is applied, so the state machine makes the check (see
+        ``commands.unless_first()``).
 
         A topic that was deleted and recreated is exempt. Its producers continue their sequences, and
         librdkafka treats a rejection as fatal.
@@ -170,7 +175,7 @@ class ProduceService:
     def _append(
         self, user: User, produce: Produce, data: PartitionData, answer: Callable[[Produced], None]
     ) -> Generator[ProduceStep, None, BatchRefusal | None]:
-        """Validate and propose a batch, or return its rejection. Nothing validates the content after this."""
+        """Validate a batch and propose it, or return why it is rejected. This is the last validation of its content."""
         if not user.topics.allows("write", data.topic):
             return BatchRefusal("TOPIC_AUTHORIZATION_FAILED")
         shard = self._node.shard_of(data.topic, data.partition)

@@ -48,7 +48,7 @@ def schema(name: str, version: int) -> Schema:
 
 
 def make(kind: type, **values: Any) -> Any:
-    """Build part of a response, ignoring the values for which this version has no field."""
+    """Build an instance of the response class ``kind``, ignoring any values for which that class has no field."""
     has = kind.__dataclass_fields__  # type: ignore[attr-defined]
     return kind(**{name: value for name, value in values.items() if name in has})
 
@@ -56,7 +56,7 @@ def make(kind: type, **values: Any) -> Any:
 def parse(kind: Any, data: bytes, at: int) -> Any:
     """Parse the request that starts at position ``at``. Raises ProtocolError.
 
-    Use this only for requests without lists, because it parses in a single step.
+    Use this only for requests without lists. It does not yield to the event loop, which a long list would block.
     """
     try:
         request, _ = entity_reader(kind)(memoryview(data), at)
@@ -66,7 +66,7 @@ def parse(kind: Any, data: bytes, at: int) -> Any:
 
 
 def packed(message: Any) -> bytes:
-    """Encode a small message in a single step."""
+    """Encode a message without yielding to the event loop. Use this only for small messages."""
     buffer = io.BytesIO()
     entity_writer(type(message))(buffer, message)
     return buffer.getvalue()
@@ -92,7 +92,10 @@ async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) ->
 
 
 def refused(kind: Any, asked: Any) -> Any:
-    """Build the part of a response that rejects ``asked``, copying the fields that both have, such as names."""
+    """Build an instance of the response class ``kind`` that rejects ``asked``, the matching part of the request.
+
+    Fields that the request and the response share, such as topic names, are copied from the request.
+    """
     hints = _hints(kind)
     return kind(**{field.name: _value(field, hints[field.name], asked) for field in fields(kind)})
 

@@ -29,13 +29,14 @@ class LeaderBalancer:
         self._core, self._election_ticks = core, election_ticks
         self._patience = _PATIENCE_TIMEOUTS
         self._credit: dict[int, int] = {}
-        """The credit of each voter that is preferred to this node.
+        """A score ("credit") for each voter that ranks above this node as the preferred leader.
 
-        It rises by one on each tick on which the voter keeps up, and otherwise falls by one, down to 0.
+        The score rises by one on each tick on which the voter keeps up with the log, and otherwise falls by one,
+        down to 0. A high enough score triggers a leadership transfer.
         """
 
     def tick(self, order: Sequence[int]) -> None:
-        """Update each preferred voter's credit, and start a transfer if one has enough.
+        """Track how long each better-ranked voter has kept up with the log, and start a transfer if one is due.
 
         Args:
             order: The voters, with the most preferred leader first. It is empty while the order is unknown.

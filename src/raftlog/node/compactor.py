@@ -41,7 +41,10 @@ from raftlog.store.topic import SEGMENT_BYTES, Topic
 log = logging.getLogger("raftlog")
 
 KEYS_MAX: Final = 500_000
-"""The limit on the keys that one pass holds in memory, about 60 MiB. The next pass continues where it stopped."""
+"""The most keys that one compaction pass holds in memory, which is about 60 MiB.
+
+A pass that reaches this limit stops early, and the next pass continues from there.
+"""
 CHUNK_BYTES: Final = 256 << 10
 _SLICE_S: Final = 0.002
 
@@ -60,7 +63,8 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
                 try:
                     await CompactionPass(topic, number, commit, now_ms).run()
                 except (OSError, RaftlogError, MemoryError) as error:
-                    # Only log the error. If it stopped this node, it would also stop each new leader in turn.
+                    # Log the error instead of raising it. An error that stopped this node would also stop each new
+                    # leader in turn.
                     log.warning(
                         "compaction of %s/%d stopped and will be retried: %s",
                         topic.name.decode(),
@@ -72,8 +76,8 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
 class CompactionPass:
     """One compaction pass over one partition. It holds the keys and two files' worth of data in memory.
 
-    It runs in the event loop and yields every _SLICE_S. In a thread, it would make the event loop wait for
-    the GIL after every system call.
+    The pass runs in the event loop and yields every _SLICE_S seconds. If it ran in a thread instead, the event loop
+    would have to wait for the GIL after each of its own system calls.
     """
 
     def __init__(self, topic: Topic, number: int, commit: Commit, now_ms: Callable[[], int]) -> None:
@@ -87,8 +91,8 @@ class CompactionPass:
     async def run(self) -> None:
         """Run the pass. Raises OSError or RaftlogError if the files or the topic are deleted, or leadership is lost."""
         sealed = await self._step(CompactionStep.SEAL)
-        # Read the progress after SEAL, because until then a new leader may not have applied earlier leaders'
-        # steps.
+        # Read the compaction progress only now. Before its own SEAL command is applied, a new leader may not yet
+        # have applied the compaction commands of earlier leaders.
         self._before = self._partition.compacted
         self._expired_end = self._topic.expired_tombstones_end(self._partition, self._now_ms())
         pieces = [piece for piece in self._partition.pieces() if piece.base < sealed]
@@ -111,7 +115,8 @@ class CompactionPass:
     async def _read_keys(self, pieces: list[Piece], sealed: int) -> int:
         """Record the last offset of each key among the uncompacted records, and return the offset where reading ended.
 
-        Reading ends at ``sealed``, at the first open transaction, or after about KEYS_MAX keys.
+        Reading ends at the offset ``sealed`` (the end of the files that this pass may rewrite), at the first open
+        transaction, or after about KEYS_MAX keys, whichever comes first.
         """
         decided = self._partition.transactions.decided_end(sealed)
         for position, piece in enumerate(pieces, 1):
@@ -141,8 +146,8 @@ class CompactionPass:
                     cleaned = await self._clean(self._settled(batch))
                 else:
                     cleaned = batch
-                    # The preceding empty batch is kept, so that consumers advance to where they wait for an
-                    # open transaction.
+                    # This batch may belong to an open transaction. If the previous batch is now empty, keep it
+                    # anyway, so that consumers can advance their offset up to this batch.
                     chunks[-1] += trailer
                 changed |= cleaned is not batch
                 trailer = b"" if record_batch.parse(cleaned).records else cleaned
@@ -203,7 +208,8 @@ class CompactionPass:
             return True
         if self._last.get(_digest(record.key), -1) > record.offset:
             return False
-        # An earlier unreadable batch may hold a value that only this tombstone keeps deleted.
+        # Drop an expired tombstone, unless this pass had to keep an earlier batch uncleaned. That batch may hold an
+        # old value of the key, which would come back without the tombstone.
         if record.is_tombstone and record.offset < self._expired_end and not self._met_unreadable:
             return False
         self._kept_tombstone |= record.is_tombstone

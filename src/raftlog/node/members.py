@@ -1,8 +1,8 @@
 """Cluster membership: the members' addresses, and adding, removing and replacing members.
 
-A change is made in shard 0. Every other shard has its own Raft configuration, which follows shard 0's by
-single-node changes (thesis §4.1). Each such step is safe on its own, so safety does not depend on which node
-proposes a step or how often.
+A membership change is first made in shard 0. Every other shard has its own Raft configuration, which is then
+brought in line with shard 0's, one node at a time (Ongaro's Raft thesis, §4.1). Each single-node change is safe on
+its own, so it does not matter for safety which node proposes a change, or how often.
 """
 
 from __future__ import annotations
@@ -64,10 +64,10 @@ class Members:
         return {node: known[node] for node in sorted(members or known) if node in known}
 
     def tick(self) -> None:
-        """Update the links to the members, and move each shard's membership towards shard 0's.
+        """Update the connections to the members, and move each shard's membership towards that of shard 0.
 
-        Both the shard's own leader and the leader of shard 0 propose the steps, because a removed node may
-        never learn of its removal and may keep leading.
+        A shard's changes are proposed both by its own leader and by the leader of shard 0. The shard's leader alone
+        is not enough, because it may have been removed without ever learning of its removal.
         """
         want = self._controller.core.membership
         others = {node: address["peer"] for node, address in self.addresses().items() if node != self._own}
@@ -80,7 +80,8 @@ class Members:
                 self._following[shard] = asyncio.create_task(self._follow(shard))
 
     async def _follow(self, shard: Shard) -> None:
-        # Catch up first, because a lagging replica would undo the latest change.
+        # First wait until this node is up to date in both this shard and shard 0. With stale state, it could
+        # propose a change that undoes the latest one.
         for replica in (shard, self._controller):
             if (await ask(replica.ready_loop.read, _READ_S)).error:
                 return

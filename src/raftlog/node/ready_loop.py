@@ -5,10 +5,10 @@
                                                      └▶ then other messages are sent, entries are
                                                         applied, and callers are answered
 
-Everything that arrives while a batch is being written goes into the next batch (group commit). With that
-alone, producers that each wait for their acknowledgement would drift apart into many small batches. Proposals
-are therefore delayed briefly, much as with PostgreSQL's commit_delay. The delay ends early once the number of
-queued proposals reaches the number that was in flight with the previous batch.
+Everything that arrives while a batch is being written goes into the next batch (group commit). That alone is not
+enough: producers that each wait for their acknowledgement would drift apart, and form many small batches. Proposals
+are therefore delayed briefly, much as with PostgreSQL's commit_delay. The delay ends early once as many proposals
+are queued as were in flight when the previous batch was submitted.
 """
 
 from __future__ import annotations
@@ -58,7 +58,10 @@ COMMIT_DELAY_S: Final = 0.002
 The value is above 1 ms because a timer of 1 ms can fire immediately.
 """
 _GATHERED_BYTES: Final = 64 << 10
-"""The total size at which queued proposals stop waiting for more, because they are already worth a sync."""
+"""The total size at which queued proposals are submitted without waiting for more.
+
+A batch of this size is large enough to justify its own disk sync.
+"""
 _ENTRIES_A_LOOK: Final = 32
 """The number of entries that are applied between two checks of the clock."""
 _READ_PATIENCE_TICKS: Final = 10
@@ -98,7 +101,8 @@ class ReadyLoop:
         send: Sends messages to peers. It may lose some.
         install: Replaces the state machine's state with a received snapshot, without changing the log.
         fail: Called once with the error that stops the node.
-        version: Records the command version that each entry requires, before the entry is stored or sent.
+        version: Tracks the newest command format that the log uses. Each entry is reported to it before being
+            stored or sent.
     """
 
     def __init__(
@@ -220,7 +224,7 @@ class ReadyLoop:
             self.drive()
 
     def _ask_again(self) -> None:
-        """Requeue the reads whose round got no response, because a message was lost or no leader was known."""
+        """Requeue the reads whose ReadIndex request got no reply, because of a lost message or an unknown leader."""
         late = [
             mark for mark, (since, _) in self._rounds.items() if self._ticks - since >= _READ_PATIENCE_TICKS
         ]
@@ -408,9 +412,10 @@ class ReadyLoop:
                 answer(Outcome())
 
     def _apply(self, entries: list[Entry]) -> None:
-        """Apply entries for at most about one time slice, and truncate ``entries`` to the applied entries.
+        """Apply entries for about ``SLICE_S`` at most, and remove the entries that were not applied from ``entries``.
 
-        The time is limited because any entry may have to create a partition's file.
+        The limit is a time and not a count, because any entry can be slow: it may have to create a partition's
+        file.
         """
         machine, waiting = self.machine, self._waiting
         told: list[tuple[Answer, Outcome]] = []

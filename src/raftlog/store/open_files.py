@@ -1,8 +1,8 @@
 """An LRU cache of file descriptors, which limits how many partition files are open at a time.
 
-A node that runs out of descriptors cannot apply an entry that needs one. Neither can any node with the same
-limits, so the cluster would be down permanently. The least recently used file is therefore closed to make
-room.
+A node that runs out of descriptors cannot apply a log entry that needs to open a file. Every other node with the
+same limits would fail on the same entry, so the cluster would be down permanently. To prevent that, the least
+recently used file is closed to make room.
 """
 
 from __future__ import annotations

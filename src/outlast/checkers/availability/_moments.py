@@ -14,8 +14,8 @@ _SLOW_HEALING_NS: Final = 500_000_000
 def held_until_ns(fault: FaultRecord) -> int | None:
     """Return when a fault ended by itself or was healed, or None if it never ended.
 
-    If healing was slow, this returns the time at which the healing began. A slow heal goes on to start, rewind
-    and reattach a server, which is recovery and not part of the fault.
+    If the healing took more than 0.5 s, return when it began. Such a slow healing goes on to start, rewind or
+    reattach a server, and that work counts as recovery, not as part of the fault.
     """
     if fault.ended_ns is None and fault.healed_ns is not None and fault.healing_ns is not None:
         is_slow = fault.healed_ns - fault.healing_ns > _SLOW_HEALING_NS

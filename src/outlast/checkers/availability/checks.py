@@ -57,7 +57,8 @@ def _outage(terms: Terms) -> Checker:
 
 
 def _on_writes(terms: Terms, make: Callable[[str], Checker]) -> Checker:
-    if terms.traits.has_unique_writes:  # The evidence can then identify the rows.
+    # If each write has a unique value, check the workload's own operations, so that the evidence can name the rows.
+    if terms.traits.has_unique_writes:
         return make(terms.workload)
     return terms.on_requests(make(requests.REQUESTS), "writes")
 

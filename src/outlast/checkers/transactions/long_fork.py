@@ -26,7 +26,7 @@ from outlast.history.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class LongFork:
-    """Checks that the sets of writes seen by reads of the same keys form a chain under inclusion."""
+    """Checks that, of any two reads of the same keys, one saw every write that the other saw."""
 
     @property
     def name(self) -> str:
@@ -102,7 +102,7 @@ class LongFork:
 
 
 _Read = tuple[frozenset[int], int]
-"""A read, as (the keys for which it saw a write, its transaction)."""
+"""A read-only transaction, as (the keys for which it saw a write, the transaction's index)."""
 
 
 def _reads_by_keys(txns: Txns) -> dict[frozenset[int], list[_Read]]:

@@ -1,4 +1,8 @@
-"""``outlast tune``: recommends timeouts by measuring the disturbances they tolerate and the downtime they cause."""
+"""``outlast tune``: recommends timeouts for a cluster manager.
+
+For each candidate set of timeouts, it measures the downtime of a failover, and how large a disturbance the cluster
+tolerates without failing over.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,7 @@ BAR_CHARS: Final = 24
 
 @dataclass(frozen=True, slots=True)
 class TuneOptions:
-    """The options of ``tune``. Times are in seconds, and ``tolerate`` is as the user wrote it."""
+    """The options of ``tune``. Times are in seconds, and ``tolerate`` is the unparsed text of ``--tolerate``."""
 
     seed: int
     rto: float
@@ -157,7 +161,7 @@ def objectives(text: str) -> dict[str, float]:
 def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
     """Return the sets of timeout settings to measure, each with the cluster spec that results from it.
 
-    A preset uses the fast profile, and a cluster file keeps its own settings.
+    If ``system`` names a built-in preset, the ``fast`` profile is applied. A cluster file keeps its own profile.
     """
     fixed, cells = grid(options.sets)
     base = ["profile=fast", "dataset=null"] if system in preset_names() else []

@@ -76,9 +76,9 @@ from outlast.systems.registry import system
 
 _SEARCH_MAX_S: Final = 20.0
 _WITH_DRILLS_MAX_S: Final = 110.0
-"""The maximum seconds for the simulated search plus the real runs of the drills that it proposes.
+"""The time limit, in seconds, for the simulation plus the lab runs of the drills that the simulation proposes.
 
-Both come after the verdict is known, so they only delay the report.
+The limit is short because both happen after the verdict is known, and they delay the report.
 """
 
 _OVERTIME_S: Final = 2100.0
@@ -97,15 +97,17 @@ class AssessmentRequest:
     Attributes:
         replay: The command that repeats the assessment.
         warnings: How the lab may differ from the user's cluster.
-        changes: Returns the diffs and steps that apply some settings to the user's own files.
+        changes: A function that takes new settings, and returns the diffs and manual steps that would apply those
+            settings to the user's own files.
         started_ns: The monotonic time from which the budget counts.
         review: The review of the user's configuration files, or None if it has yet to be made.
         _on_verdict: Called at most once with the results so far, as soon as the verdict is known.
-        _may_run_over: Whether testing the standard failures and the fix may exceed the budget, by up to
-            ``_OVERTIME_S``.
-        _place: The environment that runs the failures, or None to use labs.
-        _program: The user's program and the failures to test it with, if the program is assessed instead of the
-            cluster.
+        _may_run_over: Whether the assessment may exceed ``budget_s``, by up to ``_OVERTIME_S``, to finish testing
+            the built-in failure scenarios and the proposed fix.
+        _place: Runs the drills on a cluster that the user's own tools built, such as an attached cluster. If None,
+            the drills run in labs.
+        _program: The user's application and the failures to test it with. It is set only if that application is
+            assessed instead of the cluster.
     """
 
     spec: ClusterSpec
@@ -216,9 +218,9 @@ class Assessor:
 
         Args:
             store: An empty directory.
-            labs: Runs drills, and stores them below ``store / "runs"``.
-            simulations: Runs the batches of the simulation. Both executors are None if the request has a
-                ``_place``.
+            labs: Runs the drills in labs, and stores their results below ``store / "runs"``. It is None if the
+                drills run on a cluster that Outlast did not create, such as an attached cluster.
+            simulations: Runs batches of simulated scenarios. It is None whenever ``labs`` is None.
         """
         self._store, self._files = store, _DrillFiles(store)
         with in_use(store):
@@ -254,7 +256,7 @@ class Assessor:
         return assessment
 
     def _plan(self) -> AssessmentPlan:
-        """Return what ``run`` would test."""
+        """Return the plan: the failures that the ``run`` method would test, and those that it would leave out."""
         failures = (
             PlannedFailure(
                 name=case.experiment.drill.name,
@@ -280,7 +282,9 @@ class Assessor:
         return self._place.review(spec) if self._place else system(spec.system)._review(spec)
 
     def _allowed_at(self, place: AssessedPlace) -> list[FailureMode]:
-        """Return the failures that ``place`` can run, and record the excluded ones.
+        """Return the failures that can be tested in ``place``, a non-lab environment such as an attached cluster.
+
+        The other failures are recorded as excluded.
 
         Raises:
             ConfigError: ``--only`` or ``--accept`` names an excluded failure.
@@ -321,7 +325,10 @@ class Assessor:
                 raise ConfigError(f"{failure.drill.name} cannot be tested: {reason}", key="--only")
 
     def _add(self, failure: FailureMode) -> str:
-        """Add a case for a failure and return "". If the failure cannot run, list it as untested and return why."""
+        """Add a failure to those that will be tested, and return "".
+
+        If the failure cannot be tested, list it as untested and return the reason instead.
+        """
         objectives, selection = self._request.objectives, self._selection
         try:
             if failure.drill.name in selection.skipped:
@@ -351,7 +358,10 @@ class Assessor:
 
     @cached_property
     def _untestable(self) -> Sequence[UntestedItem]:
-        """The risks that the standard failures do not cover. Cached, because each checkpoint needs this slow result."""
+        """The risks that the assessment's failure scenarios do not cover.
+
+        The list is slow to compute and is needed each time that results are saved, so it is cached.
+        """
         if self._place:
             return self._place.untested(self._spec)
         if self._request._program:
@@ -364,7 +374,7 @@ class Assessor:
 
     @property
     def _is_complete(self) -> bool:
-        """Whether all required runs of the standard failures and of the fix are done. Optional runs may remain."""
+        """Whether all required runs are done, both without and with the proposed fix. Optional runs may remain."""
         return all(wish.is_extra for wish in wishes(self._cases))
 
     @property
@@ -397,7 +407,7 @@ class Assessor:
         return list(statuses(self._cases, self._estimates, labs))
 
     async def _simulate(self, executor: Executor) -> None:
-        """Simulate the cluster to find further drills that may break it, and add those drills as cases.
+        """Simulate the cluster to find further drills that may break it, and queue those drills for real runs.
 
         The simulation uses the recommended configuration, or the user's own if no change is recommended.
         """
@@ -431,7 +441,7 @@ class Assessor:
                 self._add_suspect(failure, suspicion, cases[0].first)
 
     def _add_suspect(self, failure: FailureMode, suspicion: Suspicion, beside: Trial) -> None:
-        """Add a drill that the simulation proposed, on the same configuration as another trial."""
+        """Queue a drill that the simulation proposed. It will use the same cluster settings as ``beside``."""
         objectives = self._request.objectives
         try:
             experiment = experiment_of(failure, beside.experiment.spec, objectives.rto_s)
@@ -445,11 +455,11 @@ class Assessor:
 
     @property
     def _fixed(self) -> list[FailureCase]:
-        """The cases of the latest fix round, or [] if no change has been proposed."""
+        """The failures that are retested with the most recently proposed fix, or [] if no fix has been proposed."""
         return [case for last in rounds_of(self._cases)[-1:] for case in last.cases.values()]
 
     async def _run_trials(self, labs: Executor) -> None:
-        """Run as many trials at once as ``labs`` allows, until no more runs are needed or the time is up."""
+        """Run drills in labs, as many at once as ``labs`` allows, until no more runs are needed or the time is up."""
         running: set[asyncio.Task[None]] = set()
         tasks: dict[Trial, asyncio.Task[None]] = {}
         try:
@@ -488,9 +498,9 @@ class Assessor:
                 await _ended(running)
 
     async def _run_in_turn(self) -> None:
-        """Run the trials one at a time in the request's ``AssessedPlace``.
+        """Run the drills one at a time, in a non-lab environment such as an attached cluster (``self._place``).
 
-        Nothing else is computed during a run, because the run executes in this process.
+        Each run executes in this process, so no other work is done during a run, to avoid disturbing it.
         """
         assert self._place is not None
         try:
@@ -549,9 +559,11 @@ class Assessor:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
 
     async def _outcome(self, trial: Trial, labs: Executor | None, seed: int) -> RunOutcome:
-        """Run a trial once. Only a trial's first run may reuse the lab of another failure.
+        """Run a trial (one drill on one configuration), and return the outcome.
 
-        A reused lab has passed a health check, so a finding there counts even if a new lab does not reproduce it.
+        Only the trial's first run may reuse the lab of another drill. If that run has an unexpected finding or is
+        inconclusive, it is repeated in a new lab. A finding from the reused lab counts even if the new lab does not
+        reproduce it, because the reused lab had passed a health check.
         """
         experiment, drill = trial.experiment, trial.experiment.drill
         if labs is None:
@@ -593,8 +605,8 @@ class Assessor:
     async def _checkpoint(self) -> None:
         """Store the findings so far, in case the process is killed.
 
-        For labs, this also computes and caches the remedies' diffs, so that the final report does not wait for
-        them.
+        If the drills run in labs, this also computes and caches the diffs that apply each remedy to the user's
+        files, so that the final report does not have to wait for them.
         """
         is_complete = self._is_complete
         assessment = self._assessment("complete" if is_complete else "interrupted")
@@ -604,7 +616,8 @@ class Assessor:
         if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
             self._request._on_verdict(assessment)
-        # An AssessedPlace would be idle while the diffs are computed, so compute those only once, at the end.
+        # Outside labs, the drills run one at a time and would have to wait for the diffs. In that case the diffs
+        # are computed only once, at the end.
         if self._place is None:
             assessment = await asyncio.to_thread(self._patches.completed, assessment)
         save_assessment(self._store, assessment)
@@ -667,7 +680,10 @@ class Assessor:
         return self._place.completed(assessment) if self._place else assessment
 
     def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
-        """Return the recommended change. It is marked unverified if the review of the changed files has an error."""
+        """Return the recommended change of settings, or None.
+
+        The change is marked as unverified if the configuration review still finds an error with the change applied.
+        """
         remedy = result.recommendation_of(self._cases)
         if remedy is None or not remedy.verified:
             return remedy
@@ -683,7 +699,7 @@ class Assessor:
 
 @dataclass(frozen=True, slots=True)
 class _Share:
-    """A view of an executor with a fixed concurrency limit, ``places``."""
+    """An executor wrapper that reports a fixed concurrency limit, ``places``, instead of the executor's own."""
 
     executor: Executor
     places: int
@@ -714,7 +730,7 @@ async def _ended(tasks: set[asyncio.Task[None]]) -> None:
 
 
 def _on_free_ports(spec: ClusterSpec) -> ClusterSpec:
-    """Return the cluster without its pinned ports, which labs that run side by side cannot share."""
+    """Return the spec without any fixed port numbers, because labs that run concurrently cannot share a port."""
     return replace(
         spec,
         nodes=tuple(replace(node, port=None) for node in spec.nodes),
@@ -726,7 +742,7 @@ def _on_free_ports(spec: ClusterSpec) -> ClusterSpec:
 
 
 def _described(spec: ClusterSpec) -> str:
-    """Return the cluster in one line."""
+    """Return a one-line description of the cluster."""
     versions = system(spec.system).installed_versions(spec)
     programs = ", ".join(f"{name} {version}" for name, version in versions.items())
     parts = [
@@ -751,7 +767,11 @@ class _DrillFiles:
         self._opened = contextlib.ExitStack()
 
     def write(self, trial: Trial) -> None:
-        """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
+        """Write the trial's drill file, unless it has been written already.
+
+        For a drill that runs in a lab, the file includes the cluster's spec, so that the file alone reproduces the
+        run.
+        """
         if trial.file:
             return
         experiment = trial.experiment

@@ -43,10 +43,13 @@ class Sighting:
     """One occurrence of a finding, in one run.
 
     Attributes:
-        rules: The names of the root-cause rules and data-loss causes that explain the finding.
+        rules: The identifiers of what explains the finding: the root-cause rule that matched the run, and any
+            causes of lost writes (keys of ``CAUSES``).
         advice: The remedy that the root-cause rule suggests.
-        moves: The direction in which that advice moves each setting.
-        step: The step at which the failover stopped or took longest, if no rule identifies a cause.
+        moves: Whether ``advice`` would ``raise`` or ``lower`` a setting, by setting name. It is used to detect
+            contradictory advice.
+        step: The phase of the failover that never finished or took longest, if no root-cause rule matched.
+            Otherwise "".
     """
 
     summary: str
@@ -70,19 +73,25 @@ class RunOutcome:
         is_refused: Whether the drill could not be run as requested, so that a retry is pointless.
         is_cluster_error: Whether a cluster error, such as a failed start, ended the run without a report.
         is_program_error: Whether the run was aborted because the user's program did not start working.
-        is_inapplicable: Whether the failure cannot happen to the user's program, and so is not required for a pass.
+        is_inapplicable: Whether the tested failure cannot happen to the user's program. The assessment can then
+            pass without testing that failure.
         unchecked: What the run could not check about the user's program.
-        has_other_failure: Whether a check failed that belongs to no kind of finding.
-        is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
-        by_design: Whether the configuration allows that loss.
+        has_other_failure: Whether the run failed a check that does not correspond to any ``FindingKind``.
+        is_plain_loss: Whether writes were lost but the data has no other damage. Only such a loss can be acceptable
+            under the user's RPO.
+        by_design: Whether ``is_plain_loss`` is true and every known cause of the loss is a configuration choice,
+            such as asynchronous replication.
         failed_over: Whether another node became the primary.
         recovered_unaided: Whether the longest outage ended before any fault was healed.
-        recovery_s: The part of the longest outage that followed the healing, if only that part is judged.
+        recovery_s: How many seconds the longest outage continued after the faults were healed. It is set only for
+            failures whose downtime limit counts from the healing.
         has_primary: Whether the cluster had a primary in the end.
-        error: The whole message and hint of a run that ended without a report. It quotes the programs' logs.
+        error: The full error message and hint, if the run ended without a report. The message may quote the logs of
+            the cluster's programs.
         archiver_error: Why archive_command kept failing in the lab, or "".
-        already_broken: A message for each kind of feature that did not work even before the faults.
-        on_reused_lab: Whether the run reused the lab of an earlier failure.
+        already_broken: A message for each cluster feature, such as WAL archiving, that did not work even before the
+            faults.
+        on_reused_lab: Whether the run reused the lab of an earlier drill instead of starting a new lab.
         differences: How the lab differed from the user's files. Some differences depend on the machine.
     """
 
@@ -199,10 +208,11 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
 
 
 def _spoiling(undecided: list[Document], checks: list[Document]) -> list[Document]:
-    """Return the checks which show that the experiment itself went wrong."""
+    """Return the undecided checks that make the run invalid, because a fault or a step did not work as planned."""
     spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
     if any(check["name"] == "recovery" and check["verdict"] == "fail" for check in checks):
-        # The steps that did run have shown a failure, and the rest were left out because of it.
+        # The cluster failed to recover, and the drill's remaining steps were skipped for that reason. That is a
+        # real finding, so the skipped steps do not invalidate the run.
         return [check for check in spoiled if check.get("obstacle") != "steps-left-out"]
     return spoiled
 
@@ -210,7 +220,8 @@ def _spoiling(undecided: list[Document], checks: list[Document]) -> list[Documen
 def _is_plain_loss(checks: list[Document], report: Document) -> bool:
     """Return whether the failed checks show only lost writes, and no other damage to the data.
 
-    Another check, such as that of a restored backup, may miss the same writes, and does not count as other damage.
+    Besides ``lost_writes``, a check such as that of a restored backup may also find writes missing. That does not
+    count as other damage, as long as it finds no more missing writes than the run lost.
     """
     if not checks or not report["acked_lost"]:
         return False
@@ -242,7 +253,11 @@ def _already_broken(checks: list[Document]) -> dict[str, str]:
 
 
 def _in_one_line(message: str) -> str:
-    """Return an error's first line, with the last error that it quotes from a program."""
+    """Shorten an error message to one line.
+
+    The lines after the first are output quoted from a program. The last of them that looks like an error, or else
+    the very last, is appended to the first line.
+    """
     first, *quoted = message.splitlines() or [""]
     errors = [line for line in quoted if re.search(r"(?i)error|fatal|alert|panic", line)] or quoted
     return ": ".join([first.removesuffix(":"), *(line.strip() for line in errors[-1:])])
@@ -282,7 +297,10 @@ def _node_roles(report: Document) -> list[tuple[str, str]]:
 
 
 def _has_primary(report: Document) -> bool:
-    """Whether a server was a primary when the nodes were last observed, or when they were read back."""
+    """Whether the cluster had a primary at the end of the run.
+
+    That is so if a node was last observed as a primary, or if the replicas could be compared after the run.
+    """
     return "primary" in dict(_node_roles(report)).values() or report["replicas_equal"] is not None
 
 
@@ -311,7 +329,10 @@ def _recovered_unaided(report: Document) -> bool:
 
 
 def _waited_for_healing(report: Document, experiment: Experiment) -> bool:
-    """Whether only Outlast's repair or its next step ended the outage, so that its true length is unknown."""
+    """Whether the outage ended only after Outlast healed a fault or began the drill's next step.
+
+    How long the cluster would have needed by itself is then unknown.
+    """
     drill, gaps = experiment.drill, _outages(report)
     if (drill.unaided or drill.sequential) and any(LATER_STEP in gap for gap in gaps):
         return True

@@ -1,4 +1,8 @@
-"""Describes the effects of a scenario's steps: as a sentence for its title, and as categories for grouping."""
+"""Describes the steps (faults and operator actions) of a simulated scenario.
+
+The steps are turned into a sentence for the scenario's title, and into categories by which similar findings are
+grouped.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +16,11 @@ _ISOLATE: Final = "net_partition (isolate)"
 
 @dataclass(frozen=True, slots=True)
 class _StepMeaning:
-    """The meaning of one kind of step.
+    """How one kind of fault or operator action is categorised and described.
 
     Attributes:
-        effect: Its category. Steps with the same effect are equivalent when findings are grouped.
+        effect: The category of the step's effect. Steps in the same category are equivalent when findings are
+            grouped.
         clause: A template that describes the step, with the fields ``on``, ``time`` and ``to``.
     """
 
@@ -49,8 +54,8 @@ _MEANINGS: Final = {
         },
         "DCS cut": {"net_partition (dcs-only)": "{on} is cut off from the DCS{time}"},
         "DCS down": {"dcs_kill": "{on} is down{time}", "dcs_pause": "{on} hangs{time}"},
-        # Each action is its own category, because a manager has separate code, and so separate bugs, for
-        # each.
+        # Each operator action is its own category, because a cluster manager implements each action separately, and
+        # so each can have its own bugs.
         "restart": {"restart": "an operator restarts {on}"},
         "switchover": {"switchover": "an operator requests a switchover{to}"},
         "failover": {"failover": "an operator forces a failover{to}"},

@@ -1,4 +1,4 @@
-"""Decides what a suite's tests run on, and which of them can run, without starting a lab."""
+"""Decides, without starting a lab, which cluster a suite tests and which of the suite's tests can run on it."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def subject(suite: Suite, cluster: Cluster) -> Cluster:
 
 
 def planned_subject(suite: Suite, spec: ClusterSpec, request: RunRequest) -> Cluster:
-    """Return the test subject without starting a lab, so that its capabilities can be checked.
+    """Return the cluster or DCS that the suite would test, for checking its capabilities. No lab is started.
 
     Raises:
         UnavailableError: The cluster cannot be run, or its DCS is too small.
@@ -43,7 +43,7 @@ def planned_subject(suite: Suite, spec: ClusterSpec, request: RunRequest) -> Clu
 
 
 def require_runnable(check: SuiteCheck, suite: Suite, spec: ClusterSpec, request: RunRequest) -> None:
-    """Raise UnavailableError with the reason why a check is skipped on this cluster."""
+    """Raise UnavailableError, with the reason, if ``check`` cannot run on this cluster and must be skipped."""
     if check.settings and request.lab is not None:
         raise UnavailableError(NEEDS_OWN_CLUSTER)
     cluster = planned_subject(suite, spec, request)

@@ -1,6 +1,6 @@
-"""Provides the constants that the modules ``outlast.suites.catalog.NAME`` had in earlier releases.
+"""Keeps imports of the former modules ``outlast.suites.catalog.NAME`` working.
 
-See ``moved.txt``.
+Each attribute of this module has the constants of one former module. ``moved.txt`` redirects the old imports here.
 """
 
 from __future__ import annotations

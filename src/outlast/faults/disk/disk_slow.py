@@ -52,7 +52,7 @@ class DiskSlow(DiskFault):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require dedicated disks, and a kernel that can throttle them."""
+        """Return why the fault is unavailable, or None. It needs dedicated disks that the kernel can throttle."""
         return super().unavailable_reason(cluster) or cluster.lab.lacks(Ability.DISK_PACE)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -62,7 +62,10 @@ class DiskSlow(DiskFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Measure each disk's baseline latency. Raises HostError if a disk is already too slow to detect the limit."""
+        """Measure each disk's latency before the fault.
+
+        Raises HostError if a disk is already so slow that the limit would have no measurable effect.
+        """
         pace = checked(params)
         before: dict[str, JSON] = {}
         for target in targets:
@@ -140,7 +143,7 @@ def wanted(pace: DiskPace) -> list[str]:
 
 
 def probe_bytes(pace: DiskPace, what: str) -> int:
-    """Return the bytes per probe operation: what the limit allows in 1/8 s, clamped between one page and 4 MiB."""
+    """Return the size of each timed write or read: what the limit allows in 1/8 s, but from one page to 4 MiB."""
     _iops, bps = _limits(pace, what)
     return max(PAGE_BYTES, min(PROBE_BYTES_MAX, bps // 8 // PAGE_BYTES * PAGE_BYTES))
 

@@ -31,7 +31,7 @@ class PowerLoss(DiskFault):
     keeps_power_off = True
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Stop the disks, disconnect the hosts, and kill their processes, in that order."""
+        """Stop the disks, disconnect the hosts, discard the unsynced writes, and kill the processes, in that order."""
         hosts = [cluster.lab.hosts[target] for target in injection.targets]
         disks = [disk for target in injection.targets for disk in disks_of(cluster, target)]
         await asyncio.gather(*(disk.stop() for disk in disks))

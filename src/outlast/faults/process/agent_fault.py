@@ -1,4 +1,4 @@
-"""The base class of faults that are maintained by a helper program on the target host (see host_agents.py)."""
+"""The base class of faults that last as long as a helper program runs on the target host (see host_agents.py)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class AgentFault(Fault):
         """Return the name of the agent's function, followed by its arguments."""
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Return the agent's command for this cluster. By default, this is the same as ``words``."""
+        """Return the agent's function name and arguments for this cluster. The default is ``self.words(params)``."""
         return self.words(params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:

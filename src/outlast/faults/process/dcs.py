@@ -20,7 +20,7 @@ from outlast.systems.base import Cluster, HasConsensus
 
 
 class DcsSignal(ProcessSignal):
-    """Sends a signal to DCS members. The evidence also reports whether the DCS still has a leader."""
+    """A fault that sends a signal to DCS members. Its verification also reports whether the DCS still has a leader."""
 
     params: tuple[Param, ...] = ()
     scope = Scope.DCS
@@ -31,7 +31,7 @@ class DcsSignal(ProcessSignal):
         self.lasts = True  # a killed member is not restarted until the fault is healed
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require a cluster that has a DCS."""
+        """Return why the fault cannot be injected, or None if it can. The cluster must have a DCS."""
         if not cluster.spec.dcs or not isinstance(cluster, HasConsensus):
             return f"this {cluster.spec.system} cluster has no DCS"
         return super().unavailable_reason(cluster)

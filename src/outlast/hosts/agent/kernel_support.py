@@ -46,7 +46,7 @@ class KernelSupport:
         return self._native_queue is None
 
     def assign(self, rules: Iterable[Rule]) -> list[Rule]:
-        """Return the rules, with ``by_netem`` set on each delay that netem will handle.
+        """Return the rules, with ``by_netem`` set on each rule whose delay the kernel's netem qdisc will produce.
 
         If this kernel lacks netem, the rules are returned unchanged.
         """

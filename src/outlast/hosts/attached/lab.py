@@ -24,7 +24,8 @@ from outlast.hosts.base import Ability, Completed, Program, PublishedPort
 class AttachedLab:
     """A stand-in lab for an attached cluster. Implements ``outlast.hosts.runtimes.OwnLab``.
 
-    Operations that need a lab agent raise UnavailableError.
+    Outlast does not control the machines of an attached cluster. Operations that would need such control, like
+    adding a host, raise UnavailableError.
     """
 
     runtime = "attached"
@@ -60,7 +61,7 @@ class AttachedLab:
         return cls(folder, [host["name"] for host in saved_lab(folder)["hosts"]])
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return the reason why the hosts lack an ability. An attached cluster's hosts lack all of them."""
+        """Return why Outlast cannot use ``ability`` on these hosts. On an attached cluster, no ability is available."""
         return f"{self.name} is an attached cluster, so Outlast cannot control the {ability} of its machines"
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:

@@ -1,4 +1,7 @@
-"""The rule table of a namespace lab. Rules are enforced on the bridge, on its ports, and inside the hosts."""
+"""Enforces network faults in a lab whose hosts are Linux network namespaces connected by a bridge.
+
+The rules are applied on the bridge, on its ports, and inside the hosts.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _PORTS: Final = "its ports"
 
 
 class BridgeRules(RuleTable):
-    """Enforces a namespace lab's network rules.
+    """Enforces the network rules of a lab whose hosts are Linux network namespaces.
 
     Args:
         route: An rtnetlink socket that was opened in the lab's network namespace.

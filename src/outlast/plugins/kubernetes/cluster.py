@@ -50,24 +50,36 @@ if TYPE_CHECKING:
 LOG: Final = logging.getLogger(__name__)
 
 RUN_MAX_S: Final = 24 * 3600
-"""The longest run that the relay's deadline allows, unless ``limits.duration`` is set."""
+"""The longest run, in seconds, unless ``limits.duration`` is set.
+
+It determines the deadline after which Kubernetes stops the relay pod, which forwards Outlast's connections.
+"""
 DEADLINE_MARGIN_S: Final = 3600
 
 
 class KubernetesCluster(AttachedCluster):
-    """An attached cluster that reaches its pods through the relay and injects the faults in ``fault_table``."""
+    """An attached cluster in Kubernetes, with the faults that ``fault_table`` lists.
+
+    Outlast connects to the database pods through the "relay", a pod of its own that forwards TCP connections.
+    """
 
     attached: KubernetesSpec
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
     _rerouting_s = 0.0
-    """The seconds for which a fault with ``heal: after_failover`` stays after the promotion, regardless of the RTO."""
+    """How many seconds a fault with ``heal: after_failover`` stays active after a standby has been promoted.
+
+    This wait does not depend on the RTO.
+    """
     _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
     _primary_manager = on_demand(".switchover:primary_manager")
     _cloudnative_settings = on_demand("._cloudnative.settings:running_settings")
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
-    """The shortest interval between probes. Through the relay, faster probes would cost as much CPU as the workload."""
+    """The shortest interval, in seconds, between samples of a server's state.
+
+    The samples go through the relay pod, where faster sampling would cost as much CPU as the workload.
+    """
 
     def __init__(
         self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec, *manager: PrimaryManager
@@ -96,7 +108,10 @@ class KubernetesCluster(AttachedCluster):
 
     @cached_property
     def ephemeral(self) -> EphemeralAgents:
-        """The agents in the pods' ephemeral containers. They are stopped when the reservation ends."""
+        """The helper processes that inject faults from ephemeral containers in the database pods.
+
+        They are stopped when the ``reserve`` block ends.
+        """
         return EphemeralAgents(self)
 
     async def pods(self) -> dict[str, Pod]:
@@ -105,24 +120,34 @@ class KubernetesCluster(AttachedCluster):
         return {node.name: pods[node.host] for node in self.attached.nodes if node.host in pods}
 
     async def move_relay_from(self, machines: Collection[str]) -> None:
-        """Move the relay off these Kubernetes nodes. Call this while a fault is being prepared.
+        """Move the relay pod, which forwards Outlast's connections, off these Kubernetes nodes.
 
-        If the relay has to move, clients reconnect once. Raises UnavailableError if no other node can run it.
+        Call this while a fault is being prepared. If the relay has to move, clients reconnect once. Raises
+        UnavailableError if no other node can run it.
         """
         await self.link.open(self._needs)
         await self.link.move_from(machines)
 
     async def relay_plan(self) -> RelayPlan:
-        """Return the relay's plan. Other containers can use its image to run Python. Raises UnavailableError."""
+        """Return the settings with which the relay pod was started. Raises UnavailableError.
+
+        They include an image with Python, which Outlast's other containers can use too.
+        """
         await self.link.open(self._needs)
         return await self.link.relay_plan()
 
     def keeping_relay(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Keep one relay for all runs in a with block, and remove it afterwards. Raises UnavailableError."""
+        """Return a context manager that keeps one relay pod for all runs inside it, and removes the pod afterwards.
+
+        Raises UnavailableError.
+        """
         return self.link.held(self._needs)
 
     async def make_way(self, targets: Sequence[str]) -> None:
-        """Move the relay off the Kubernetes nodes of the targets, unless all database pods run on those nodes."""
+        """Move the relay pod off the Kubernetes nodes on which ``targets`` run, so that a fault there spares it.
+
+        Nothing is moved if all database pods run on those nodes. If the move fails, a warning is logged.
+        """
         pods = await self.pods()
         machines = {pods[target].node for target in targets if target in pods}
         if {pod.node for pod in pods.values()} - {"", *machines}:
@@ -138,11 +163,19 @@ class KubernetesCluster(AttachedCluster):
         return resolve_name(FAULTS[kind.name])(kind, self) if kind.name in FAULTS else None
 
     def reached(self) -> KubernetesSpec:
-        """Return the spec with the relay's loopback ports as addresses, and with the Secret's password file."""
+        """Return the spec with the addresses and the password that this machine must use to connect.
+
+        Each address is a loopback port that is forwarded through the relay pod. If the password comes from
+        Kubernetes, the spec names a local password file that holds it.
+        """
         return self._reached
 
     async def reach(self) -> None:
-        """Open the relay. Raises UnavailableError, unless the cluster is reserved: then only the connections fail."""
+        """Start the relay pod, which forwards connections to the database pods, unless it is already running.
+
+        A failure raises UnavailableError, except inside a ``reserve`` or ``keeping_relay`` block. There the error
+        is ignored, and connections to the cluster fail instead.
+        """
         try:
             await self.link.open(self._needs)
         except UnavailableError:
@@ -150,13 +183,17 @@ class KubernetesCluster(AttachedCluster):
                 raise
 
     def route_trouble(self, since_ns: int) -> str:
-        """Describe a relay failure since the monotonic time ``since_ns``, or a change of pod names, or return ""."""
+        """Return why Outlast's connections to the pods cannot be trusted, or "" if they can.
+
+        The reason is either that the relay pod has failed since the monotonic time ``since_ns``, or that the
+        database pods now have different names.
+        """
         if renamed := self._renamed(self.link.watch.pods):
             return f"{renamed.message}, so this run cannot continue; {renamed.hint}"
         return self.link.trouble(since_ns)
 
     def lost_route(self) -> str:
-        """Return why the relay has been failing to start for a long time, or ""."""
+        """Return the error if the relay pod has been failing to start for a long time, or else ""."""
         return self.link.lasting_failure
 
     async def look(self) -> tuple[ServerSighting, ...]:
@@ -185,9 +222,10 @@ class KubernetesCluster(AttachedCluster):
         )
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
-        """Sample a server until cancelled, and reconnect when its pod is deleted and when the workload ends.
+        """Sample a server until cancelled. Reconnect when its pod is deleted, and when the workload ends.
 
-        A smart shutdown waits for every session, so the probe's session would prolong the outage that it measures.
+        Reconnecting closes the old session. PostgreSQL's smart shutdown waits for every session, so an open
+        sampling session would prolong the outage that it measures.
         """
         name = self.attached.node(node).host
 
@@ -204,7 +242,7 @@ class KubernetesCluster(AttachedCluster):
                 await stop_polling(sampling)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await a run's workload, and then have the probes reconnect."""
+        """Await ``work`` under the cluster's safety limits, and then make each ``observe`` loop reconnect."""
         try:
             await super().within_limits(recordings, work)
         finally:
@@ -212,7 +250,10 @@ class KubernetesCluster(AttachedCluster):
 
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
-        """Reserve the cluster for the duration of a with block. The relay is removed last."""
+        """Lock the cluster against other Outlast commands for the duration of a with block, and clean up afterwards.
+
+        The relay pod is removed last, because the cleanup connects through it.
+        """
         await self.check_access()
         async with self.keeping_relay(), super().reserve(faults=faults):
             names, known = set(await self.link.pods()), {node.host for node in self.attached.nodes}
@@ -239,7 +280,9 @@ class KubernetesCluster(AttachedCluster):
     def denied(self, action: str) -> str | None:
         """Return why RBAC denies an action, or None. The result is valid only after ``check_access`` has run."""
         if action == "net_partition" and USES[action] in self.ephemeral.refusals:
-            return None  # the fault falls back to a NetworkPolicy, and reports both reasons if that fails
+            # Without ephemeral containers, net_partition falls back to a NetworkPolicy. If that is denied too, the
+            # fault itself reports both reasons.
+            return None
         denial = self.denials.get(action)
         return f"{denial.reason} ({denial.remedy})" if denial else None
 
@@ -248,7 +291,7 @@ class KubernetesCluster(AttachedCluster):
         return list(await self._examine(self))
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return the copy of a pod's log, which exists only during a reservation."""
+        """Return the local copy of a pod's log, by name. The copy is available only inside a ``reserve`` block."""
         return watch.log_files(node) if (watch := WATCHES.get(self.lab.folder)) else {}
 
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
@@ -256,7 +299,10 @@ class KubernetesCluster(AttachedCluster):
         return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return a context manager that makes the janitor drop the workload's schema if this process dies."""
+        """Return a context manager that ensures that the workload's schema is dropped if this process dies inside it.
+
+        The schema is then dropped by the janitor, a helper process that outlives Outlast.
+        """
         from outlast.plugins.kubernetes.schema_janitor import schema_guarded
 
         return schema_guarded(self)
@@ -269,7 +315,13 @@ class KubernetesCluster(AttachedCluster):
         return await remove_leftovers(self.kubectl)
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
-        """Fit the drill to ``limits``, the relay and the operator. Reject it if it outlasts the relay's deadline."""
+        """Return the drill, adapted to this cluster.
+
+        The drill is reduced to fit the cluster file's ``limits``, and its default load is lowered to what the relay
+        pod can forward. With CloudNativePG, the built-in partition of the primary is lengthened, so that the
+        operator has time to fence the primary. Raises UnavailableError if the drill may not run, for example
+        because it would outlast the relay pod's deadline.
+        """
         from outlast.plugins.kubernetes._fitted_drills import lengthened, lightened
 
         shipped = drill.shipped_keys
@@ -284,7 +336,11 @@ class KubernetesCluster(AttachedCluster):
         return super().restrict(drill)
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the workload's schema, after moving the relay off the primary's node while no client uses it."""
+        """Create the workload's schema.
+
+        If faults are allowed, first move the relay pod off the primary's Kubernetes node. A move drops connections,
+        so it is done now, before any client uses the relay.
+        """
         if not self.has_schema:
             if renamed := self._renamed(await self.link.pods()):
                 raise renamed
@@ -293,7 +349,10 @@ class KubernetesCluster(AttachedCluster):
         await super().prepare_load(workloads)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Add the Secret's password file and the map from pod addresses to node names to a worker's settings."""
+        """Return a worker's configuration for this cluster.
+
+        This adds the path of the password file, and the path of the file that maps pod addresses to node names.
+        """
         watch = WATCHES.get(self.lab.folder)
         return replace(
             super().confine(config),
@@ -344,7 +403,11 @@ class KubernetesCluster(AttachedCluster):
         )
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
-        """Also record a CloudNativePG resource's settings, so that the report's advice matches them."""
+        """Read the cluster's synchronous replication mode.
+
+        With CloudNativePG, also record the settings of its Cluster resource, so that the report's advice matches
+        them.
+        """
         await super().refresh_sync(seen)
         if self.section.operator == CLOUDNATIVE and self.section.resource:
             settings = await self._cloudnative_settings(self.kubectl, self.section.resource)

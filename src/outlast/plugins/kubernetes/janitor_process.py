@@ -23,9 +23,10 @@ GIVE_UP_S: Final = 600.0
 RETRY_S: Final = 1.0
 RETRY_MAX_S: Final = 30.0
 IN_FLIGHT_S: Final = 3.0
-"""The delay before all commands run a second time.
+"""The delay, in seconds, before all undo commands run a second time.
 
-A kubectl that Outlast started just before it died may still make its change after the first run.
+A kubectl that Outlast started just before it died may make its change after the first round of undo commands. The
+second round undoes that change.
 """
 
 Command = dict[str, Any]
@@ -35,7 +36,9 @@ def registered(lines: Iterable[str]) -> list[Command]:
     """Return the commands that were not dismissed, newest first."""
     commands: dict[int, Command | None] = {}
     for line in lines:
-        with contextlib.suppress(ValueError):  # Outlast died while writing, before it made the change
+        # A line is incomplete if Outlast died while writing it. That is safe to skip, because Outlast registers an
+        # undo command before it makes the change.
+        with contextlib.suppress(ValueError):
             key, commands[key] = json.loads(line)
     return [command for command in reversed(commands.values()) if command]
 

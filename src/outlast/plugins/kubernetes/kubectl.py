@@ -162,9 +162,9 @@ class Kubectl:
         return output.decode(errors="replace")
 
     async def get(self, kind: str, name: str) -> dict[str, Any]:
-        if (
-            name.startswith("-") or "/" in name
-        ):  # names can come from pods' variables, so reject any that kubectl could misread
+        # A name may come from a pod's environment variables, so reject any name that kubectl could mistake for an
+        # option or for KIND/NAME.
+        if name.startswith("-") or "/" in name:
             raise KubectlError(KubectlFailure.NOT_FOUND, f"{name!r} is not a valid {kind} name")
         return await self._object("get", kind, name, "--output=json")
 

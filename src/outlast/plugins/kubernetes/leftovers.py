@@ -1,4 +1,7 @@
-"""Removes the cordons and pods that remain after both Outlast and its janitor died. Labels identify them."""
+"""Removes the node cordons and the pods that a dead Outlast process left in Kubernetes. Labels identify them.
+
+Normally the janitor, a helper process that outlives Outlast, removes them. They remain if the janitor died too.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +15,15 @@ from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 
 UNUSED_S: Final = 8
-"""How long a pod must be idle to count as abandoned. A live Outlast process starts using a new pod sooner."""
+"""The seconds for which one of Outlast's pods must be idle to count as abandoned.
+
+A live Outlast process starts to use a new pod within this time.
+"""
 _OWN_NAMES: Final = (f"{RELAY_LABEL}-", "outlast-probe-")
 """The name prefixes of Outlast's pods.
 
-The label alone is not proof, because a user may put it on any pod that a NetworkPolicy should admit.
+``RELAY_LABEL`` alone does not prove that a pod is Outlast's, because a user may put that label on any pod that a
+NetworkPolicy should admit.
 """
 
 _PRINT_IF_UNUSED: Final = f"""
@@ -56,8 +63,10 @@ async def _cordons(kubectl: Kubectl) -> list[str]:
 async def _pods(kubectl: Kubectl) -> list[str]:
     pods = [Pod.of(document) for document in await kubectl.items("pods", f"{RELAY_LABEL}=true")]
     pods = [pod for pod in pods if pod.name.startswith(_OWN_NAMES)]
+    # If there is just one pod and it is running, it is the relay pod through which this command reaches the
+    # cluster.
     if [pod.phase for pod in pods] == ["Running"]:
-        return []  # the only running pod is this command's own relay
+        return []
     unused = await asyncio.gather(*(_is_unused(kubectl, pod) for pod in pods))
     names = [pod.name for pod, is_unused in zip(pods, unused, strict=True) if is_unused]
     for name in names:
@@ -69,7 +78,8 @@ async def _is_unused(kubectl: Kubectl, pod: Pod) -> bool:
     if pod.phase != "Running":
         return pod.phase in ("Succeeded", "Failed")
     python = pod.container("relay")["command"][0]
-    with contextlib.suppress(KubectlError):  # it has just been deleted, or its node is down
+    # The exec fails if the pod has just been deleted, or if its node is down.
+    with contextlib.suppress(KubectlError):
         return "unused" in await kubectl.run(
             "exec", pod.name, "--container=relay", "--", python, "-I", "-S", "-c", _PRINT_IF_UNUSED
         )

@@ -19,7 +19,8 @@ FILE_BYTES_MAX: Final = 8 << 20
 LINES_PER_S_MAX: Final = 100
 """The most lines kept per second, counted separately for ordinary and severe lines.
 
-The rate is limited because copying logs shares an event loop with the relay.
+The rate is limited because logs are copied in the same event loop that forwards the clients' connections to the
+pods. A flood of lines would delay those connections.
 """
 REMEMBERED_MAX: Final = 2000
 
@@ -70,8 +71,8 @@ class PodLogFile:
         self._seen[hash(line)] = None
         if len(self._seen) > REMEMBERED_MAX:
             del self._seen[next(iter(self._seen))]
-        # A standby logs an error for every write of the session that Outlast pins to it. Only the first is
-        # kept.
+        # Outlast keeps a session on each standby and tries to write through it. The standby logs an error for every
+        # such write, so keep only the first of those errors.
         is_refusal = _READ_ONLY in line
         is_repeat = is_refusal or (self._after_refusal and b"STATEMENT:  " in line)
         self._refusals += is_refusal

@@ -1,4 +1,7 @@
-"""The ``kubernetes`` section of an attached cluster's file. It names the Secret, and never holds its content."""
+"""The ``kubernetes`` section of an attached cluster's file.
+
+The section names the Secret that holds the database password, and never contains the password itself.
+"""
 
 from __future__ import annotations
 
@@ -52,9 +55,10 @@ class KubernetesSection:
         secret: The Secret that holds the password of ``user`` under ``password_key``.
         password_variable: The environment variable in the pods' spec that holds the password, if no Secret
             does.
-        relay_image: An image with Python 3.9 or newer. The default is the database's image, if that has Python.
-        drain_may_affect: The other databases whose node a drain or a partition may affect, as NAMESPACE/NAME, or "*"
-            for any.
+        relay_image: The image for the relay pod, which forwards Outlast's connections to the cluster. It needs
+            Python 3.9 or newer. The default is the database's image, if that image has Python.
+        drain_may_affect: Other databases that may be disrupted when a fault drains or partitions a Kubernetes node
+            on which they run. Each entry is NAMESPACE/NAME, or "*" for any database.
     """
 
     context: Line
@@ -135,7 +139,7 @@ class KubernetesSpec(AttachedSpec):
 
     @property
     def offered_faults(self) -> tuple[str, ...]:
-        """The faults that need no hook."""
+        """The faults that Outlast can inject by itself, without a user-supplied command (a hook)."""
         lacking = () if self.kubernetes.operator == "cloudnative-pg" else OF_CLOUDNATIVE
         return ("backend_terminate", *(name for name in FAULTS if name not in lacking))
 

@@ -70,11 +70,12 @@ class PatroniFailures(FailureCatalog):
         super().__init__(spec, mode)
         self.timing = settings.timing(spec)
         self.loop_s = self.timing.loop_wait
-        # In synchronous mode, Patroni switches over only to a synchronous standby. A manual failover shuts
-        # the primary down just as cleanly.
+        # In synchronous mode, Patroni switches over only to a synchronous standby. To reach the other standbys, use
+        # a manual failover, which shuts the primary down just as cleanly.
         self.move = "failover" if mode.is_synchronous else "switchover"
         self.standbys = tuple(node for node in sites(spec)[0].nodes if node.role != "primary")
-        # A rewind and a start each take one HA cycle.
+        # Allow two extra cycles of Patroni's main loop for a node to rejoin: one for the rewind and one for the
+        # start.
         self.recovery_s = 20 + 2 * self.timing.loop_wait
 
     def can_fail_over(self) -> bool:
@@ -111,7 +112,8 @@ class PatroniFailures(FailureCatalog):
     def partition_heal(self) -> float | str:
         """Return when to heal a partition: right after the failover.
 
-        An old primary that is still writable at that moment stays writable until its next HA cycle.
+        A longer partition is not needed to reveal a split brain. An old primary that is still writable at that
+        moment stays writable until the next cycle of Patroni's main loop.
         """
         return "after_failover"
 
@@ -180,12 +182,18 @@ class PatroniFailures(FailureCatalog):
             START_S + away_s + 2,
             {},
             pinned=True,
-            rate=2,  # under more load the candidate finds its peer ahead, and is not promoted
+            # The rate is low because, under more load, the standby that should be promoted finds the other standby
+            # ahead of it, and is not promoted.
+            rate=2,
         )
         return self.weakness(failure)
 
     def _quorum_stale_standby(self) -> FailureMode:
-        """Return the failure in which the quorum shrinks to a standby that seems connected but receives no WAL."""
+        """Return the failure in which the quorum shrinks to one lagging standby, and then the primary is lost.
+
+        That standby seems connected but receives no WAL. It is left alone in the quorum because the other standbys
+        are stopped.
+        """
         stale, away_s = self.candidates()[0], self.failover_s
         others = ",".join(node.name for node in self.standbys if node.name != stale)
         stop_s = START_S + 3
@@ -237,7 +245,8 @@ class PatroniFailures(FailureCatalog):
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
             yield self.reader_blocks_promotion("sync-standby")
         if self._cuts_standby_link():
-            # This is the planned length of the partition. It lasts longer if writes are still blocked.
+            # This is the planned length of the partition. The assessment keeps the partition longer if writes are
+            # still blocked by then.
             stall_s = min(self.sender_timeout_s(), 2 * self.failover_s) + self.loop_s + BRIEF_S
             cut = step("net_partition", "sync-standby", stall_s, kind="replication-only")
             stall = self.survived("sync-standby-stalls", "Replication to the synchronous standby stalls", cut)
@@ -283,7 +292,8 @@ class PatroniFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Yield the failures that the assessment does not test.
 
-        Patroni adds a known data loss that the simulation misses, and the promotion of a standby cluster.
+        For Patroni, the common list gains a known way to lose data that the simulation does not find either. If
+        there is a standby cluster, its promotion is listed too.
         """
         yield UntestedItem(
             "A frozen primary resumes after a failover, while no node holds the leader key",

@@ -39,10 +39,11 @@ class KeeperFailures(FailureCatalog):
     restarts_postgres = True
 
     def unseen_loop_s(self) -> float:
-        """Return the period of the loop that detects a failure, in seconds.
+        """Return the period, in seconds, of the loop that detects a failed primary.
 
-        The period is 1 s, because keepers report every second. If a health check takes longer to fail than
-        ``node_considered_unhealthy_timeout``, the health check's period is used instead, if it is longer.
+        The period is normally 1 s, because pg_autoctl reports to the monitor every second. But if detection takes
+        longer than ``node_considered_unhealthy_timeout``, the monitor's health check is the slower part. The result
+        is then ``health_check_period``, but at least 1 s.
         """
         pace = settings.pace(self.spec)
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
@@ -68,7 +69,7 @@ class KeeperFailures(FailureCatalog):
             )
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield an outage of the monitor that lasts longer than the keepers' ``network_partition_timeout``."""
+        """Yield an outage of the monitor that lasts longer than pg_autoctl's ``network_partition_timeout``."""
         away_s = settings.pace(self.spec)["network_partition_timeout"] + 5
         yield self.survived(
             "monitor-down", "The monitor loses power", step("host_power_off", "monitor", away_s), outage_s=4
@@ -90,7 +91,7 @@ class KeeperFailures(FailureCatalog):
         )
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield the untested items, starting with the double failure that no configuration survives."""
+        """Yield the failures that are not tested, starting with the loss of both the primary and the monitor."""
         yield UntestedItem(
             "The primary fails while the monitor is down",
             "only the monitor can start a failover, so writes stop until the primary or the monitor recovers",
@@ -99,7 +100,7 @@ class KeeperFailures(FailureCatalog):
 
 
 class KeeperRemedies(RemedyCatalog):
-    """The remedies for pg_auto_failover, which add changes to the monitor's and keepers' timeouts."""
+    """The remedies for pg_auto_failover: the standard ones, plus changes to its own timeouts."""
 
     def remedies(self) -> tuple[Remedy, ...]:
         """Return the remedies. If the failure involved a lagging preferred standby, first propose equal priorities.
@@ -121,8 +122,8 @@ class KeeperRemedies(RemedyCatalog):
     def fences(self) -> Iterator[Remedy]:
         """Yield a remedy that makes an isolated primary demote itself sooner.
 
-        It shortens ``wal_sender_timeout``, because a keeper demotes its primary only after the standbys'
-        connections time out.
+        The remedy shortens ``wal_sender_timeout``, because pg_autoctl demotes its primary only after the standbys'
+        connections have timed out.
         """
         wait_s = min(
             settings.pace(self.spec)["network_partition_timeout"], max(2, int((self.target_s() or 50) / 5))
@@ -163,10 +164,9 @@ class KeeperRemedies(RemedyCatalog):
             yield Remedy(lowered, cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
-        """Yield the same remedies as for a slow failover.
+        """Yield remedies for commits that stall after a standby is lost. They are the same as for a slow failover.
 
-        The same timeouts apply, because commits wait for the last standby until the monitor marks it as
-        unhealthy.
+        The same timeouts apply, because commits wait for the last standby until the monitor marks it as unhealthy.
         """
         return self.faster_failover()
 

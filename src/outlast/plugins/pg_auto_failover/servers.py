@@ -29,7 +29,7 @@ STOP_TIMEOUT_S: Final = 60.0
 
 
 class PgAutoFailoverServers(OperableServers):
-    """The PostgreSQL nodes, their keepers and the monitor."""
+    """The servers of a pg_auto_failover cluster: the monitor, and the data nodes with their pg_autoctl processes."""
 
     _config_files = (*OperableServers._config_files, "*.conf", "home/.config/**/pg_autoctl.cfg")
 

@@ -1,9 +1,11 @@
-"""The agent on each database node, which carries out the requests of Pgpool-II's commands.
+"""The agent on each database node, which carries out requests from Pgpool-II's failover and recovery commands.
 
-Pgpool-II has no such program: the examples in its manual use SSH. This agent accepts requests such as
-``state``, ``fence``, ``promote`` and ``follow`` (see ``agent_protocol.py``). Without a request, the agent
-only stops a primary whose lease expires, and restarts that primary if the lease is renewed (see
-``lease.py``).
+Pgpool-II has no such program: the examples in its manual use SSH. This agent accepts requests such as ``state``,
+``fence``, ``promote`` and ``follow`` (see ``agent_protocol.py``).
+
+The agent acts by itself only to enforce the primary's lease, a time-limited permission to run that a majority of
+the Pgpool-II hosts must keep renewing (see ``lease.py``). It stops a primary whose lease expires, and restarts that
+primary if the lease is renewed.
 """
 
 from __future__ import annotations
@@ -48,7 +50,11 @@ class Agent:
         self._resuming: asyncio.Task[None] | None = None
 
     async def serve(self) -> None:
-        """Serve requests forever, and maintain the primary's lease if the cluster uses one."""
+        """Serve requests forever.
+
+        If ``lease_s`` is configured, also keep asking the Pgpool-II hosts to renew this node's permission to run as
+        the primary (its lease), and stop the server if that permission expires.
+        """
         work = [agent_protocol.serve(self._folder, self._obey)]
         if lease_s := agent_protocol.read_config(self._folder)["lease_s"]:
             work.append(lease.keep(lease_s, self._needs_lease, self._renew, self._lose_lease))
@@ -89,7 +95,7 @@ class Agent:
             operator_log.record(self._folder, "lease", self._config().name, detail)
 
     async def _resume(self) -> None:
-        """Restart a server that was stopped when its lease expired, now that the lease has been renewed."""
+        """Restart a primary that was stopped when its lease (its permission to run) expired, after a renewal."""
         async with self._lock:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
             if lost and not await server.pids():
@@ -170,8 +176,8 @@ async def kill(server: PostgresServer) -> None:
 async def follow(config: ServerConfig, primary: str) -> None:
     """Make the server follow the primary at the given address.
 
-    A running standby is only reconfigured. Any other server, or a standby that then fails to stream, goes
-    through the full ``rejoin`` procedure.
+    A running standby is only reconfigured. Any other server, or a standby that then fails to stream, is turned into
+    a standby by ``standby_server.rejoin``.
     """
     server = config.server
     if await server.pids() and server.is_standby:

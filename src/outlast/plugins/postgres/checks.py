@@ -1,4 +1,4 @@
-"""Declares the checks of PostgreSQL's own workloads, and the findings of a soak."""
+"""Declares the checks for the PostgreSQL-specific workloads and for soak tests."""
 
 from __future__ import annotations
 

@@ -36,7 +36,10 @@ from outlast.units import parse_duration_s
 BLIP_S: Final = (1, 5)
 """The lower and upper bound, in seconds, for the brief network outage that a cluster is expected to tolerate."""
 PROXIES: Final = ("pgbouncer", "haproxy")
-"""The proxy routes, outermost first. By default, clients use the first one whose services the cluster has."""
+"""The proxies that clients can connect through, starting with the one closest to the clients.
+
+By default, clients use the first of these whose services the cluster has.
+"""
 CLIENTS: Final = 2
 _STALL_MAX_S: Final = 300
 _WITH_ANY_MANAGER: Final = ("connections-exhausted", "failover-at-wal-rate")
@@ -71,9 +74,11 @@ class FailureCatalog:
     Attributes:
         restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
         recovery_s: How long a node may take to rejoin once its fault is healed.
-        own_route: The client route that the manager itself provides, or None.
-        loop_s: The period of the manager's loop, or 0 if faults cannot be timed relative to that loop.
-        move: The name of the timeline action that makes a chosen standby the primary.
+        own_route: The name of the proxy or load balancer that is part of the cluster manager, or None. Clients use
+            it by default.
+        loop_s: The period, in seconds, of the cluster manager's main loop. It is 0 if Outlast cannot time a fault
+            to hit a chosen point in that loop.
+        move: The drill action that makes a chosen standby the primary: ``switchover`` or ``failover``.
     """
 
     restarts_postgres = False
@@ -111,7 +116,11 @@ class FailureCatalog:
         return knob.rule_s(self.spec) if knob else (0, 0)
 
     def unseen_loop_s(self) -> float:
-        """Return the period of the manager's health check if faults cannot be timed relative to it, or else 0."""
+        """Return how many seconds the detection of a fault may vary, depending on when the fault is injected.
+
+        This is the period of the cluster manager's health check. It is 0 if Outlast can time the fault to hit the
+        worst point in that period, or if the period is unknown.
+        """
         return 0
 
     def candidates(self) -> list[str]:
@@ -148,11 +157,17 @@ class FailureCatalog:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
     def _supports(self, name: str) -> bool:
-        """Return whether a failure from ``_failures.selection`` is known to get a correct verdict with this manager."""
+        """Return whether to test the extra failure scenario ``name`` (see ``_failures.selection``) with this manager.
+
+        A scenario is tested only where it is known to give a correct verdict.
+        """
         return name in _WITH_ANY_MANAGER
 
     def _cuts_standby_link(self) -> bool:
-        """Return whether one of the manager's own failures cuts the link between the primary and a standby."""
+        """Return whether this manager's subclass already tests a cut link between the primary and a standby.
+
+        If so, the generic scenario for that failure is left out.
+        """
         return False
 
     @cached_property
@@ -249,7 +264,8 @@ class FailureCatalog:
     def power_off(self) -> FailureMode:
         """Return a power failure of the primary.
 
-        No client is pinned, so the test measures the downtime of the user's route.
+        No client connects directly to a node, so the test measures the downtime on the path that the user's clients
+        take.
         """
         lost = step("host_power_off", "primary", "after_failover")
         return self.replaced("primary-power-off", "The primary loses power", lost)
@@ -262,8 +278,9 @@ class FailureCatalog:
         name, title = "postgres-kill", "PostgreSQL crashes on the primary"
         if not self.restarts_postgres:
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
-        # Both a restart and a failover are correct. The workload continues until writes succeed again.
-        # Watch longer, because a monitor may still fail over after the restart.
+        # Both a restart and a failover are correct. The workload continues until writes succeed again. If the
+        # manager's loop period is unknown, watch for longer, because the manager may still fail over after the
+        # restart.
         watch_s = BRIEF_S if self.loop_s else 3 * BRIEF_S
         return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + watch_s, {})
 
@@ -286,7 +303,8 @@ class FailureCatalog:
     def _standby_away_s(self) -> float:
         """Return how long to keep a standby down if commits do not wait for it.
 
-        The time must be long enough for any outage that the loss causes to begin.
+        If the loss of the standby does cause an outage, the standby must stay down long enough for that outage to
+        begin.
         """
         return BRIEF_S
 
@@ -303,7 +321,8 @@ class FailureCatalog:
         for zone, members in self.spec.zones.items():
             is_redundant = any(node.name not in members for node in self.standbys)
             if primary in members and len(members) > 1 and is_redundant and not self.spec.standby_cluster:
-                # An election in the DCS renews the dead primary's lease, so the failover may take longer.
+                # If the zone's loss causes a DCS election, the new DCS leader restarts the TTL of the dead
+                # primary's leader key. The failover may then take longer, so keep the zone off for an extra 15 s.
                 power_off = step("host_power_off", f"zone:{zone}", self.failover_s + 15)
                 yield self.replaced("zone-lost", f"The primary's zone ({zone}) loses power", power_off)
 
@@ -348,7 +367,8 @@ class FailureCatalog:
 
         If the DCS has only two members, the primary loses power too.
         """
-        # The primary fails too, or failsafe_mode would hide that a second DCS member adds no redundancy.
+        # With two DCS members, losing either one loses the quorum. Patroni's failsafe_mode would hide that by
+        # keeping the primary running, so power off the primary too.
         if len(self.spec.dcs) == 2:
             return self.replaced(
                 "dcs-host-power-off",
@@ -442,7 +462,10 @@ class FailureCatalog:
     def survived(
         self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None
     ) -> FailureMode:
-        """Return a failure that the primary should survive. Downtime above ``outage_s`` means that it stepped down."""
+        """Return a failure during which the primary should keep its role.
+
+        If ``outage_s`` is given, a longer downtime is taken as a sign that the primary stepped down.
+        """
         checks: Step = {"leader_changes": 0} | ({} if outage_s is None else {"outage_s": outage_s})
         failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
         return replace(failure, tolerated=True)
@@ -462,7 +485,7 @@ class FailureCatalog:
         return self.failure(name, title, timeline, duration_s, {}, until="recovered", sequential=True)
 
     def weakness(self, failure: FailureMode) -> FailureMode:
-        """Return a failure marked as a known weakness."""
+        """Return ``failure`` with its origin set to "weakness", which marks it as the test of a known weakness."""
         return replace(failure, origin="weakness")
 
     def failure(

@@ -20,7 +20,7 @@ from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 ENTRY: Final = "raftlog.cli:main"
 KEY_TIMEOUT_S: Final = 12.0
-"""The timeout for reading or writing a register, in seconds. It exceeds raftlog's own request timeout of 10 s."""
+"""The timeout, in seconds, for reading or writing a key. It exceeds raftlog's own request timeout of 10 s."""
 
 
 def _total(status: Mapping[str, Any], index: str) -> int:
@@ -107,7 +107,7 @@ class RaftlogCluster(ConsensusCluster):
         return last
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return the checksums of a member's partitions and registers.
+        """Return the checksums of a member's Kafka partitions and of its key-value registers.
 
         Return None if the member is unreachable or has not yet applied ``position``.
         """
@@ -127,7 +127,7 @@ class RaftlogCluster(ConsensusCluster):
         return NodeContent(node, _total(status, "applied_index"), hashes, counts)
 
     async def put_key(self, node: str, key: str, value: str) -> None:
-        """Write a register through a member, following at most one redirect to the leader."""
+        """Write a key through a member, following at most one redirect to the leader."""
         asked = self.node(node)
         for _ in range(2):
             answer = await self._key_request(asked, "PUT", key, value)
@@ -139,7 +139,7 @@ class RaftlogCluster(ConsensusCluster):
             raise ClusterError(f"{asked.name} returned HTTP {answer.status}: {answer.field('error')}")
 
     async def get_key(self, node: str, key: str) -> str | None:
-        """Read a register linearizably through a member. Return None if it does not exist."""
+        """Read a key linearizably through a member. Return None if the key does not exist."""
         answer = await self._key_request(self.node(node), "GET", key)
         if answer.status not in (200, 404):
             raise ClusterError(f"{node} returned HTTP {answer.status}: {answer.field('error')}")
@@ -162,7 +162,7 @@ class RaftlogCluster(ConsensusCluster):
             raise ClusterError(f"{node.name} did not respond within {KEY_TIMEOUT_S:g} s: {error}") from error
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the Kafka bootstrap addresses and, for registers, the admin addresses."""
+        """Return two routes: the Kafka bootstrap addresses, and the admin addresses, which serve the key-value API."""
         return tuple(
             RouteView(name, kind, ",".join(f"{node.address}:{port}" for node in self.spec.nodes), None)
             for name, kind, port in (

@@ -32,7 +32,8 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     """Return the cluster's containers and configuration files.
 
     Args:
-        roles: Maps further database roles to the variables that hold their passwords.
+        roles: Additional database roles to create, each with the name of the environment variable that holds its
+            password.
     """
     passwords = {**PASSWORDS, **roles}
     names = [node.name for node in spec.nodes]

@@ -41,7 +41,7 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
     compose = on_demand(".compose:EXPORT")
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return PostgreSQL's defaults, including its replication timeouts, for which a lab uses shorter values."""
+        """Return PostgreSQL's own defaults, including the 60 s replication timeouts that labs normally shorten."""
         defaults = super().program_defaults()
         for name in ("wal_sender_timeout", "wal_receiver_timeout"):
             defaults["postgresql", "parameters", name] = ("60s", "PostgreSQL's default")
@@ -85,7 +85,7 @@ async def start_servers(
     preload: Sequence[str] = (),
     ports: Mapping[str, int] | None = None,
 ) -> None:
-    """Create the hosts, the data directories and the leadership record, then start the primary and the standbys.
+    """Create the hosts and the data directories, record which node is the primary, and start all servers.
 
     Args:
         preload: The Python modules that programs on the hosts will need.

@@ -1,4 +1,4 @@
-"""The summary's table: a row for each failure that needs attention, and one combined row for the others."""
+"""The table in an assessment's summary: a row for each failure that needs attention, and one row for the rest."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ from outlast.report.assessment.wording import seconds
 from outlast.report.lines import Lines, Span
 
 _PASSED_ROWS_MAX: Final = 3
-"""The maximum number of passed failures that are listed individually. More are combined into one row."""
+"""The most failure scenarios that get a row each although they passed. If more passed, they share one row.
+
+This limit does not apply to an assessment of the user's program.
+"""
 _EMPTY: Final = ("", "")
 
 
@@ -76,7 +79,7 @@ def cell_span(measured: RecoveryCell, footnote: str = "", *, is_accepted: bool =
 
 
 def _is_unremarkable(row: RecoveryRow, assessment: Assessment) -> bool:
-    """Return whether a failure passed without a finding or a note, and does not fail with the fix."""
+    """Return whether a failure scenario passed with nothing to report, and does not fail with the proposed fix."""
     failure = row.failure
     has_passed = failure.meets_rpo is True and failure.outage_ended and not row.failed
     is_plain = not (row.findings or failure.note or failure.accepted)

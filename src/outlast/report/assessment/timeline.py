@@ -9,7 +9,10 @@ from typing import Final
 from outlast.history.assessment import TimelineEvent
 
 _MARKER_PERCENT: Final = 8
-"""The width of a marker on a phone, in percent of its lane. Markers that are closer than this are stacked."""
+"""The width of a marker on a phone screen, in percent of the lane's width.
+
+Markers that are closer together than this are put in separate rows.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,8 @@
-"""node_partition and kubelet_partition: one nftables table in a Kubernetes node's own network namespace.
+"""The faults node_partition and kubelet_partition, which add an nftables table to a Kubernetes node.
 
-The agent that holds the table removes it when it loses Outlast, so neither fault can strand a node.
+The table is in the node's own network namespace. It is created by an agent, a helper process that Outlast runs on
+the node. The agent removes the table if it loses its connection to Outlast, so neither fault can leave a node cut
+off.
 """
 
 from __future__ import annotations
@@ -58,7 +60,11 @@ class NodeCut(KubernetesFault):
         """Return the batch that creates the table."""
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Move the relay off the target's Kubernetes node and start the agent there, before the workload starts."""
+        """Prepare the target's Kubernetes node before the workload starts.
+
+        Outlast's relay pod, which forwards the clients' connections, is moved off that node. The agent that will
+        create the nftables table is then started on the node.
+        """
         rng = random.Random(0)
         injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
         await _agent(in_kubernetes(cluster), _machine(injection))
@@ -115,9 +121,9 @@ class NodeCut(KubernetesFault):
         return Effect(True, f"the node {held.agent.name} can no longer reach the API server")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report that the fault leaked if the agent was lost or the kubelet still renews its Lease.
+        """Report that the fault ended early (``LEAKED``) if the agent was lost or the kubelet renewed its Lease.
 
-        The kubelet can still do so if it reaches the API server at an address that is not blocked.
+        The kubelet can still renew its Lease if it reaches the API server at an address that is not blocked.
         """
         held = _held(cluster, injection)
         if not held.agent.is_connected:
@@ -127,7 +133,10 @@ class NodeCut(KubernetesFault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Remove the table. Raises HostError if the agent was lost, because the fault then ended early."""
+        """Remove the nftables table.
+
+        Raises HostError if the connection to the node's agent was lost, because the fault then ended early.
+        """
         key = str(injection.details["key"])
         if held := in_kubernetes(cluster).ephemeral.held.pop(key, None):
             await held.agent.ask("undo", key=key)
@@ -156,13 +165,16 @@ class NodePartition(NodeCut):
     params = (Param("kill", False, "", "also kill PostgreSQL there, as a power failure would"),)
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Also start the agents that kill PostgreSQL."""
+        """Prepare the node. If ``kill`` is set, also start the helpers that will kill PostgreSQL in the pods."""
         await super().set_up(cluster, on, params)
         if flag(params, "kill"):
             await _process_agents(in_kubernetes(cluster), await resolve(on, cluster, random.Random(0)))
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Create the table first, so that no peer learns of the kill."""
+        """Cut the node off, and then kill PostgreSQL if ``kill`` is set.
+
+        In this order, no peer receives a TCP reset from the killed server, just as in a power failure.
+        """
         kills = flag(injection.params, "kill")
         agents = await _process_agents(in_kubernetes(cluster), injection.targets) if kills else []
         await super().act(cluster, injection)
@@ -174,12 +186,14 @@ class NodePartition(NodeCut):
                     raise
 
     def _table(self, key: str, node: _NodeNetwork, *, owned: bool) -> list[NetlinkMessage]:
-        return silence_table(
-            key, [node.kubelet_port], owned=owned
-        )  # the agent is reached through the kubelet
+        # Keep the kubelet's port open, because Outlast reaches its agent on this node through the kubelet.
+        return silence_table(key, [node.kubelet_port], owned=owned)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Also verify that the pods are cut off. A network plugin that uses eBPF can bypass the node's filter."""
+        """Verify that the node is cut off, and that its database pods are too.
+
+        The pods need their own check, because a network plugin that uses eBPF can bypass the node's filter.
+        """
         effect = await super().effective(cluster, injection)
         if not effect.bit:
             return effect
@@ -205,7 +219,10 @@ class KubeletPartition(NodeCut):
 
 
 async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
-    """Return the agent on a node. It runs until the cluster's reservation ends."""
+    """Return Outlast's helper process on a Kubernetes node, starting it if necessary.
+
+    The helper runs until the current command releases its lock on the cluster.
+    """
     from outlast.plugins.kubernetes._faults.node_agent import (
         node_agent,  # lazy: listing the faults does not need this module
     )

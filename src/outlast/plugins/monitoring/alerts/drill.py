@@ -50,7 +50,8 @@ class Episode:
     """One period of the drill: the fault-free ("quiet") period, or one injected cause and the recovery from it.
 
     Attributes:
-        due_ns: When the injection of the cause finished, or 0 for the quiet period.
+        due_ns: When the injection of the cause finished, or 0 for the quiet period. An alert's delay counts from
+            this time.
         end_ns: When the period ended, which is normally after the cluster recovered and the alerts resolved.
     """
 
@@ -68,8 +69,8 @@ class AlertRow:
 
     Attributes:
         delay_s: The time from the cause until the webhook received the alert, or None if it did not fire.
-        false_alarms: How often it fired without its cause.
-        skipped: Why its cause could not be injected on this cluster, or "".
+        false_alarms: How often the alert fired although its cause had not been injected.
+        skipped: Why the alert's cause could not be injected on this cluster, or "".
     """
 
     alert: str

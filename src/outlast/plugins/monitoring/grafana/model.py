@@ -33,7 +33,10 @@ PRIMARY_CHANGES: Final = Query(
     "(outlast_primary_changes_total > outlast_primary_changes_total offset $__interval)",
     "{{node}} became primary",
 )
-"""The annotation query for failovers and switchovers. It marks each change of primary once, at any query step."""
+"""The annotation query for failovers and switchovers.
+
+It marks each change of primary exactly once, whichever query interval Grafana uses.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Rules for how the hosts of a virtual address find each other with keepalived."""
+"""Review rules for the keepalived (VRRP) configuration of hosts that share a virtual IP address."""
 
 from __future__ import annotations
 
@@ -62,7 +62,10 @@ def check_spelling(deployment: Deployment) -> Iterator[Problem]:
 def _compared(
     peers: list[VrrpInstance], keyword: str, effective: Callable[[VrrpInstance], object]
 ) -> list[FileSetting]:
-    """Return each peer's setting with its effective value. The list is empty if any value is a placeholder."""
+    """Return each peer's setting for ``keyword``, with its effective value.
+
+    Return [] if any peer's setting contains a ``$`` variable, because the values cannot then be compared.
+    """
     settings = [peer.inherited(keyword) for peer in peers]
     if any("$" in setting.text for setting in settings):
         return []
@@ -263,8 +266,9 @@ def check_advert_interval(deployment: Deployment) -> Iterator[Problem]:
 def check_announcements(deployment: Deployment) -> Iterator[Problem]:
     """Report instances that may not announce the virtual address again after a partition heals.
 
-    The holder repeats its gratuitous ARP only if it receives an advert from the other host. Instances in strict mode
-    are skipped, because that mode forbids ``higher_prio_send_advert``.
+    The host that keeps the address repeats its gratuitous ARP only if it receives an advert from the host that
+    gives the address up. ``higher_prio_send_advert`` makes the second host send that advert. Instances in strict
+    mode are skipped, because that mode forbids the setting.
     """
     for instance, peers in deployment.vrrp_peers.items():
         if len(peers) > 1 and not instance.announces_again and not instance.is_strict:

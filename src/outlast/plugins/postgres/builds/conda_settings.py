@@ -1,7 +1,8 @@
-"""The user's conda settings for a mirror, a proxy and a certificate authority, which py-rattler does not read.
+"""Reads the user's conda settings for a mirror, a proxy and a certificate authority.
 
-py-rattler itself honours HTTPS_PROXY, NO_PROXY, SSL_CERT_FILE, ~/.netrc and pixi's configuration.
-Source: conda documentation, "Using the .condarc conda configuration file".
+Outlast downloads conda packages with py-rattler, which ignores these settings. By itself, py-rattler honours
+HTTPS_PROXY, NO_PROXY, SSL_CERT_FILE, ~/.netrc and pixi's configuration. Source: conda documentation, "Using the
+.condarc conda configuration file".
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ CHANNEL: Final = "conda-forge"
 
 @dataclass(frozen=True, slots=True)
 class CondaSettings:
-    """Where to download from, and how.
+    """The mirror, proxy and certificate authority to use for downloads from conda-forge.
 
     Attributes:
         mirror: The URL of the user's copy of the channel, or None.

@@ -1,4 +1,7 @@
-"""Finds the differences that no single line shows: shared hosts, nodes that disagree, and what the lab adds."""
+"""Finds differences between the user's imported files and the lab that do not come from any single line.
+
+Examples are nodes that share a host, nodes whose files disagree, and components or settings that the lab adds.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ def machine_of(host: str) -> str:
 
 
 def in_other_domains(name: str, other: str) -> bool:
-    """Return whether two host names both have a domain, and not the same one."""
+    """Return whether two names with the same first label are in different domains, like db1.east and db1.west.
+
+    The result is False if one name merely extends the other, like db1 and db1.east, or if ``name`` is localhost.
+    """
     short, long = sorted((f"{host.lower().rstrip('.')}." for host in (name, other)), key=len)
     return machine_of(name) != "localhost" and not long.startswith(short)
 
@@ -51,7 +57,7 @@ def may_reach(host: str, listening: Sequence[str]) -> bool:
 
 
 def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
-    """Record how the finished cluster differs from the files.
+    """Record in ``draft`` how the imported cluster, ``spec``, differs from what the user's files describe.
 
     Args:
         at: The location to report for a difference that has no line in any file.
@@ -93,7 +99,7 @@ def _compare_rewind(draft: Draft, spec: ClusterSpec, at: At) -> None:
 
 
 def compare_placement(draft: Draft) -> None:
-    """Record the nodes and DCS members that share a host. In a lab, each has its own."""
+    """Record a difference if nodes or DCS members share a host in the user's files. In a lab, each has its own host."""
     sharing: dict[str, list[DraftNode]] = {}
     for node in draft.nodes:
         listed = [host.rpartition(":")[0] for host in sorted(node.hosts) if host.count(":") == 1]
@@ -118,7 +124,7 @@ def compare_placement(draft: Draft) -> None:
 
 
 def _compare_copies(draft: Draft, copies: Sequence[FileCopy]) -> None:
-    """Record each key on which the nodes' files disagree. A lab configures all nodes alike."""
+    """Record a difference for each key on which the nodes' files disagree, because a lab configures all nodes alike."""
     for key in dict.fromkeys(key for copy in copies for key in copy.values):
         if key in draft.disputed or draft.is_set(*map(str, key)):
             continue

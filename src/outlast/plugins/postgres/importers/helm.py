@@ -1,4 +1,7 @@
-"""Finds a Helm chart's values: in a file of their own, in a parent chart's, or in a Flux or Argo CD object."""
+"""Finds the values of a Helm chart, so that they can be imported.
+
+The values may be in a file of their own, in a section of a parent chart's values, or in a Flux or Argo CD object.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ _EMBEDDED: Final = (
     (("spec", "values"), ("spec", "chart", "spec", "chart")),
     (("spec", "source", "helm", "valuesObject"), ("spec", "source", "chart")),
 )
-"""The paths of the values and of the chart's name, in Flux's HelmRelease and in Argo CD's Application."""
+"""The paths of (the values, the chart's name) in Flux's HelmRelease and in Argo CD's Application."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +38,7 @@ class Release:
     Attributes:
         name: The name of the release, or the chart's key in a parent chart's values, or "" for a plain values file.
         values: The chart's own values.
-        unseen: The location of a reference to further values outside the file, or None.
+        unseen: Where the file refers to further values that are not read (such as Flux's ``valuesFrom``), or None.
     """
 
     name: str
@@ -52,8 +55,10 @@ class ChartImporter:
         rank: The importer's position in the order in which importers run; lower runs first.
         matches: Takes the values and a name, and returns whether the values are for this chart. The name is the
             chart's name, its key in a parent chart's values, or "" if unknown.
-        take: Takes a ``Walk`` over the values and the cluster's name (or ""), and puts the values into the draft.
-        prepare: Rewrites the values before ``take``, as the chart or its operator does.
+        take: Imports the values. It receives a ``Walk``, which reads the values and records the imported settings,
+            and the cluster's name (or "").
+        prepare: Rewrites the values as the chart or its operator would. It is called before the values are
+            imported.
     """
 
     name: str
@@ -72,7 +77,11 @@ class ChartImporter:
             return False
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import one release. If none is recognised, ``--format`` named this chart, so the whole file is its values."""
+        """Import one release from the file.
+
+        If no release is recognised, the user must have chosen this importer with ``--format``. The whole file is
+        then treated as the chart's values.
+        """
         found = [*self._releases(source)] or [Release("", source.yaml())]
         by_name = {
             release.name
@@ -105,10 +114,11 @@ class ChartImporter:
                     yield from self._within(release, str(lookup(document.data, *chart)))
 
     def _within(self, release: Release, chart: str) -> list[Release]:
-        """Return this chart's releases within a set of values.
+        """Return the releases of this chart that ``release.values`` contains.
 
-        If the values have sections for this chart as a dependency, the enabled sections are returned. Otherwise
-        ``release`` itself is returned if its values are for this chart.
+        The values may belong to a parent chart that has this chart as a dependency. In that case, each enabled
+        section for this chart is one release. Otherwise ``release`` itself is returned, if its values are for this
+        chart.
         """
         document = release.values
         sections = {
@@ -138,6 +148,6 @@ def _unseen(document: Document, file: str) -> At | None:
 
 
 def keys_of(values: object, *path: str) -> set[str]:
-    """Return the keys of the mapping at a path; none if there is no mapping."""
+    """Return the keys of the mapping at ``path``, or an empty set if there is no mapping there."""
     found = lookup(values, *path)
     return set(found) if isinstance(found, Mapping) else set()

@@ -29,7 +29,7 @@ BUFFERS_MAX_MB: Final = 512
 
 UNFILLED_VERSION: Final = "the version is an unrendered template"
 TLS_ON: Final = "ssl is on"
-"""The marker that is added to ``Draft.supplied`` if the user's servers accept TLS."""
+"""The entry in ``Draft.supplied`` that tells other importers that the user's servers accept TLS."""
 _OURS: Final = "Outlast manages the servers' listen addresses and file locations"
 _MANAGED: Final = "the cluster manager sets this parameter"
 _TLS: Final = "your certificates are not imported; set tls=on to generate test certificates"
@@ -81,7 +81,7 @@ def take_parameters(
     *,
     precedence: int = Precedence.FILE,
 ) -> None:
-    """Put postgresql.conf parameters into a draft.
+    """Import postgresql.conf parameters into ``draft``, which collects the settings of the cluster being imported.
 
     ``at_of`` returns the file and line of a parameter, given its name.
     """
@@ -131,7 +131,8 @@ def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
     if name == "hba_file":  # Patroni ignores its own pg_hba setting if this is set
         return draft.system != "patroni"
     if name.startswith("ssl_"):
-        return True  # the omitted parameter ``ssl`` already records the difference
+        # The lack of TLS in the lab is already reported once, for the parameter ``ssl``.
+        return True
     if name in ("primary_conninfo", "primary_slot_name", "standby_mode"):
         # These managers set the parameters themselves.
         return draft.system in ("patroni", "repmgr", "pg_auto_failover")
@@ -196,7 +197,10 @@ def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str
 
 
 def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = REPLICATOR) -> None:
-    """Put pg_hba lines into a draft. ``replicator`` is the name of the replication role in the user's files."""
+    """Import the pg_hba lines that can work in a lab, and record why the others are left out.
+
+    ``replicator`` is the name of the replication role in the user's files.
+    """
     kept: list[JsonValue] = []
     before, first = draft.settings.get(("postgresql", "pg_hba"), ([], None))
     known = before if isinstance(before, list) else []
@@ -265,14 +269,20 @@ def why_no_user(draft: Draft, name: str) -> str:
 
 
 def nearest_major(draft: Draft, major: int) -> int:
-    """Return ``major`` if labs support it, or else the oldest supported version, preferring an installed one."""
+    """Return ``major``, unless it is too old for a lab.
+
+    In that case, return the oldest supported version that is installed, or else ``OLDEST_MAJOR``.
+    """
     if major >= OLDEST_MAJOR:
         return major
     return next(filter(draft.machine.major, range(OLDEST_MAJOR, NEWEST_MAJOR + 1)), OLDEST_MAJOR)
 
 
 def note_unfilled_version(draft: Draft, text: str, at: At) -> None:
-    """Make the version unknown if the text that should name it is a template. The import then warns."""
+    """Record the PostgreSQL version as unknown if ``text``, which should contain it, is an unrendered template.
+
+    The import then warns the user about the version.
+    """
     if ANY_PLACEHOLDER.search(text):
         draft.unknown(Fact.VERSION, UNFILLED_VERSION, at)
 

@@ -219,7 +219,10 @@ def conninfo(address: str, port: int | str, user: str, **others: str) -> str:
 
 
 def log_file(folder: Path) -> Path:
-    """Return the current log of the server in a host's directory, which ``logging_collector`` may have chosen."""
+    """Return the path of the server's current log file, given the host's directory.
+
+    That is the file that ``logging_collector`` writes to, if there is one, and otherwise ``LOG``.
+    """
     data = folder / "data"
     try:
         written = dict(line.split(" ", 1) for line in (data / "current_logfiles").read_text().splitlines())

@@ -1,4 +1,4 @@
-"""The REST API adapter. Each request runs Patroni's real handler in the receiving node's process."""
+"""Simulates Patroni's REST API. Each request runs Patroni's real handler on the simulated node that receives it."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def request(context: Context, node: str, route: str, body: object, timeout_s: fl
 
 
 def client(context: Context) -> object:
-    """Return the replacement for a ``PatroniRequest`` object."""
+    """Return a stand-in for Patroni's HTTP client, ``PatroniRequest``, which uses the simulated network."""
 
     def call(
         member: Any, method: str = "GET", endpoint: str = "", data: object = None, **limits: int
@@ -62,7 +62,7 @@ def client(context: Context) -> object:
 
 
 def connect(sandbox: Sandbox, context: Context) -> None:
-    """Replace the HTTP server around Patroni's handlers."""
+    """Replace Patroni's HTTP server with a stand-in that calls the request handlers directly, without sockets."""
     api = sandbox.load("patroni.api")
 
     class DirectHandler(api.RestApiHandler):  # type: ignore[misc,name-defined]

@@ -26,7 +26,10 @@ class LeaseNotFoundError(Exception):
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """A stream of changes from one member to one client. ``position`` is the index of the next event to send."""
+    """An etcd watch: a stream of key changes from one member to one client.
+
+    ``position`` is the index, in the store's list of events, of the next event to send.
+    """
 
     client: VirtualProcess
     member: VirtualProcess
@@ -192,7 +195,7 @@ class Etcd:
             self._delete(*sorted(key for key, stored in self.keys.items() if stored["lease"] == lease))
 
     def _majority_around(self, member: VirtualProcess | None) -> list[str]:
-        """Return the running members that ``member`` reaches, or an empty list unless they form a majority."""
+        """Return the running members that ``member`` can reach, if they form a majority. Otherwise return []."""
         if member is None or not member.is_running:
             return []
         reached = [

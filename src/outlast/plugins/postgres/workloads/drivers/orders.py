@@ -1,4 +1,4 @@
-"""How the workload ``drivers`` appears in a history. Its recorder and its checkers share these names."""
+"""The names under which the ``drivers`` workload appears in a history, shared by its recorder and its checkers."""
 
 from __future__ import annotations
 
@@ -6,15 +6,17 @@ from collections.abc import Collection
 from typing import Final
 
 DRIVERS: Final = "drivers"
-"""The workload's name, which is also its key in the final read.
+"""The workload's name. It is also the key of the workload's rows in the data that is read back after a run.
 
-The final read encodes each row as ``order * 2 + item - 1``, where ``item`` is 1 or 2.
+Each order has two rows, and each row is stored there as the number ``order * 2 + item - 1``, where ``item`` is 1 or
+2.
 """
 
 PREFIX: Final = "driver-"
-"""The prefix that, with a setup's name, forms the function name of that setup's operations.
+"""The prefix of the operation names in the history, which are ``driver-SETUP``.
 
-Each operation is one attempt to place an order, and its value is the order's ID.
+A setup is one database driver with one configuration. Each operation is one attempt to place an order, and its
+value is the order's ID.
 """
 
 OWN: Final = "your-program"
@@ -22,7 +24,9 @@ HARDENED: Final = "hardened"
 
 
 def must_survive(setup: str, named: Collection[str] = ()) -> bool:
-    """Return whether a setup affects the verdict. The other setups only demonstrate what can go wrong.
+    """Return whether a setup (one database driver with one configuration) counts towards the verdict.
+
+    The setups that do not count only demonstrate what can go wrong.
 
     Args:
         named: The setups that the drill selects by their full names.
