@@ -27,7 +27,7 @@ class ConnectionInfo:
     Attributes:
         servers: The host and port of each server by name, in the order in which a client tries them.
         passfile: The password file, or None for libpq's default.
-        others: Additional libpq parameters, as you specified them.
+        others: Additional libpq parameters, which are added to each connection string and URL.
         primary: An address that always routes to the primary, such as a Kubernetes Service. None if clients must
             try each server.
     """
@@ -39,7 +39,10 @@ class ConnectionInfo:
     others: Mapping[str, str] | None = None
     primary: tuple[str, int] | None = None
     entry: tuple[tuple[str, int], ...] = ()
-    """The addresses of the cluster's own entry point to the primary, such as its proxies, or () if it has none."""
+    """The addresses through which the cluster routes clients to the primary, such as its proxies, or () if none.
+
+    For the role ``primary``, they take precedence over the ``primary`` attribute.
+    """
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
         """Return the servers to try for a role or a node, and the value of ``target_session_attrs``."""

@@ -34,15 +34,16 @@ class ModelDefinition:
     """A consistency model for ``outlast check``.
 
     Attributes:
-        name: The model's name in the plugin's ``models``.
+        name: The name under which a plugin registers the model, and which ``--model`` accepts.
         functions: The function names that the model supports. A history that uses any other gets the verdict
             ``unknown``.
         make: A function that takes a consistency level and an initial value or None, and returns the checkers,
             cheapest first.
         has_initial: Whether the model accepts an initial value.
-        initial_count: If the initial value must be an integer, a description of it for error messages.
-        micro_ops: Whether any list of micro-operations is a transaction, whatever its function name, as in
-            Elle.
+        initial_count: What the initial value means, such as "a number of permits", for error messages. It is set
+            only for a model that requires an integer there.
+        micro_ops: Whether an operation whose value is a list of reads and writes (micro-operations) counts as a
+            transaction regardless of its function name, as in Elle.
         rank: The sort order in listings, lowest first.
     """
 
@@ -75,7 +76,7 @@ def model_names(*, with_initial: bool = False) -> tuple[str, ...]:
 
 
 def _one_object(name: str, *, has_initial: bool = False, initial_count: str = "") -> ModelDefinition:
-    """Define a single-object model, which is checked for linearizability at every consistency level."""
+    """Define a single-object model, which is checked for linearizability whatever consistency level is requested."""
     return ModelDefinition(
         name,
         LINEARIZABLE_MODELS[name].functions,

@@ -141,7 +141,7 @@ class Watcher:
             self._live.stop()
 
     def __call__(self, headline: str, body: RenderableType, summary: str) -> None:
-        """Show ``headline`` with ``body`` on a terminal, and with ``summary`` otherwise."""
+        """Show ``headline`` above ``body`` on a terminal. Elsewhere, print it with ``summary`` if either changed."""
         if self._live is not None:
             self._live.update(Group(literal_text(headline), body), refresh=True)
         elif (line := f"{headline}; {summary}") != self._last:

@@ -91,7 +91,7 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
 
 
 async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """Report an unreachable monitor, unreachable members of the consensus store, and the loss of its quorum."""
+    """Report an unreachable pg_auto_failover monitor, unreachable consensus store members, or a lost quorum."""
     away = [node.name for node in view.nodes if node.role is Role.MONITOR and not node.healthy]
     if away:
         said = f"the monitor {away[0]} is unreachable: writes continue, but no standby can be promoted"
@@ -191,7 +191,7 @@ async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
 
 
 async def standbys_answer(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """Report that replication cannot be checked if a standby or the primary does not respond."""
+    """Report the replication check as "not checked" if a standby does not respond or has no primary."""
     standbys = [node for node in view.nodes if node.role in STANDBY_ROLES]
     if view.primary is None:
         return (
@@ -213,7 +213,7 @@ async def _no_monitoring(_cluster: Cluster, _view: ClusterView) -> list[Problem]
 
 
 async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    """Report that the lab's disk has no room for more WAL."""
+    """Report the lab's disk as full if it has less than ``DISK_BYTES_MIN`` free."""
     usage = shutil.disk_usage(cluster.lab.folder)
     if usage.free >= DISK_BYTES_MIN:
         return []

@@ -25,7 +25,7 @@ from outlast.systems import credentials
 POLL_S: Final = 0.25
 LINES_READ: Final = 400
 LINES_QUOTED: Final = 6
-"""The number of error lines that a log excerpt quotes, and also the number of final lines that it quotes."""
+"""A log excerpt quotes up to this many error lines, and up to this many lines from the end of the log."""
 
 LINE_CHARS_MAX: Final = 400
 FREE_BYTES_MIN: Final = 64 << 20
@@ -104,7 +104,10 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
 
 
 def _hint(folder: Path) -> str:
-    """Return the hint for a program that exited. This checks for a full disk, which a program cannot log."""
+    """Return advice for the user after a program exited.
+
+    This checks whether the disk is full, because the program could not have written that error to its log.
+    """
     if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
         return (
             f"the disk is full ({free >> 20} MiB free in {folder}); free up space, or set OUTLAST_STATE to a "
@@ -117,6 +120,7 @@ def excerpt(log: str, secrets: Iterable[str]) -> list[str]:
     """Return a log's last error lines and its last lines, in order, without secrets or control characters.
 
     Many programs print their usage or shutdown messages after the error, so the last lines alone can miss it.
+    If no line looks like an error, the first lines are returned in place of the error lines.
     """
     for secret in sorted(filter(None, secrets), key=len, reverse=True):
         log = log.replace(secret, "…")

@@ -29,7 +29,7 @@ from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
 CALM_SAMPLE_S: Final = 0.25
-"""The interval, in seconds, between probes of a standby or the DCS while nothing changes.
+"""The interval, in seconds, between probes of a standby or of the consensus store while nothing changes.
 
 A primary is probed at the shorter ``SAMPLE_S``, because a brief change in its synchronous replication state can
 explain lost writes.
@@ -94,7 +94,7 @@ class Observer:
         self._keep_ns = 0
 
     def answering(self) -> int:
-        """Return how many nodes responded to their latest probe."""
+        """Return how many nodes reported a role in their latest stored observation."""
         return sum(1 for seen in self.latest() if seen.role)
 
     def latest(self) -> list[NodeObservation]:
@@ -104,7 +104,7 @@ class Observer:
     def note(self, seen: NodeObservation) -> None:
         """Store an observation if it shows a change, or if ``keep_s`` has passed since the last one that was stored.
 
-        Observations are compared for each combination of source and node.
+        An observation is compared with the last stored one that has the same ``source`` and ``node``.
         """
         key = (seen.source, seen.node)
         last = self._last.get(key)
@@ -142,8 +142,8 @@ class Observer:
         """Sleep until a node's next sample.
 
         Args:
-            may_slow_down: Whether ``CALM_SAMPLE_S`` may be used as the interval. It is not used if something has
-                changed recently or if every sample is being stored.
+            may_slow_down: Allows the longer interval ``CALM_SAMPLE_S``. The normal interval still applies if an
+                observation has changed recently, or if ``keep_s`` is shorter than ``CALM_SAMPLE_S``.
         """
         pause_s = self._calm_pause_s() if may_slow_down else poll_interval_s(SAMPLE_S)
         await asyncio.sleep(max(pause_s, self._pause_s_min))
@@ -153,7 +153,7 @@ class Observer:
         return poll_interval_s(CALM_SAMPLE_S if is_calm else SAMPLE_S)
 
     async def _watch_view(self, nodes: Collection[str]) -> None:
-        """Record each node's state from the cluster's view, for a cluster that has no probe of its own."""
+        """Record each node's state by polling ``cluster.view()``, for a cluster without an ``observe`` method."""
         while True:
             start = now_ns()
             for view in (await self._cluster.view()).nodes:
@@ -182,7 +182,7 @@ class Observer:
             await asyncio.sleep(max(self._calm_pause_s(), LOOK_SHARE * seconds_between(start, now_ns())))
 
     async def _watch_balancer(self, cluster: DetachesNodes) -> None:
-        """Record each change of a node between the states ``attached`` and ``detached``."""
+        """Record each time that the load balancer stops (``detached``) or resumes (``attached``) using a node."""
         last: dict[str, bool] = {}
         while True:
             for node, attached in cluster.attached_nodes().items():
@@ -193,7 +193,7 @@ class Observer:
             await asyncio.sleep(SAMPLE_S)
 
     async def _watch_members(self, store: HasConsensus) -> None:
-        """Record each change of the DCS leader, with the role ``leader``, or with the role "" if there is none."""
+        """Poll the consensus store for its own leader, and record each change, including the loss of the leader."""
         while True:
             start = now_ns()
             with contextlib.suppress(OSError, TimeoutError):

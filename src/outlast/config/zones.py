@@ -1,4 +1,4 @@
-"""Zones: groups of members that fail together, and the links between them."""
+"""Zones, which are groups of cluster members that fail together, and the network links between zones."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ LINK: Final = "link:"
 DELAY_S_MAX: Final = 0.2
 """The maximum one-way delay of a link, in seconds.
 
-It covers any two places on earth, and probes would mistake a slower link for a partition.
+This is enough for any two places on earth. With a longer delay, Outlast's probes would mistake the link for a
+network partition.
 """
 
 _KBIT: Final = {"k": 1, "m": 1000, "g": 1_000_000}
@@ -104,7 +105,7 @@ def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[s
 
 
 def zone_targets(zones: Zones) -> dict[str, tuple[str, ...]]:
-    """Return the zones that each target names: one for ``zone:a``, two for ``link:a-b``."""
+    """Map every fault target that refers to zones to those zones: one for ``zone:a``, two for ``link:a-b``."""
     return {
         **{f"{ZONE}{zone}": (zone,) for zone in zones},
         **{f"{LINK}{name}": ends for name, ends in link_ends(zones).items()},
@@ -112,7 +113,7 @@ def zone_targets(zones: Zones) -> dict[str, tuple[str, ...]]:
 
 
 def zones_of(target: str, zones: Zones) -> tuple[str, ...]:
-    """Return the zones that a target names. Raises ConfigError when the cluster has no such zone or link."""
+    """Return the zones in a fault target such as ``link:a-b``. Raises ConfigError if there is no such zone or link."""
     known = zone_targets(zones)
     if target not in known:
         hint = did_you_mean(target, list(known)) if known else "set zones, or use the preset three-zones"

@@ -1,4 +1,7 @@
-"""Chooses the cluster for one drill and plans the drill on it, for ``drill``, ``campaign`` and ``matrix`` alike."""
+"""Chooses the cluster for one drill, and plans the drill on that cluster.
+
+The commands ``drill``, ``campaign`` and ``matrix`` share this code.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +16,10 @@ from outlast.run.request import RunRequest
 
 
 def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
-    """Return the spec of the ``--lab`` cluster, or else of the cluster that the user and the drill request.
+    """Return the spec of the cluster to run a drill on. Raises ConfigError.
 
-    Raises ConfigError.
+    With ``--lab``, this is the cluster that already runs in that lab. Otherwise, it is a new cluster: the one
+    that the user named, or else the drill's preset, or else the default system.
     """
     if request.lab is not None:
         running = lookup.attach(request.lab, lookup.LOOK).spec
@@ -26,10 +30,12 @@ def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
 
 
 def plan_requested(drill: DrillSpec, request: RunRequest) -> tuple[PlannedDrill, ClusterSpec]:
-    """Return a drill's plan, and its cluster with the proxies that its route needs.
+    """Return a drill's plan and the spec of the cluster to run it on.
 
-    Raises ConfigError if the drill is invalid for any cluster, and UnavailableError if it cannot run on this
-    one.
+    Unless the cluster is already running, the spec gains any proxies that the drill's clients connect through.
+
+    Raises ConfigError if the drill is invalid regardless of the cluster, and UnavailableError if it cannot run on
+    this cluster.
     """
     spec = requested_cluster(drill, request)
     if request.lab is None:

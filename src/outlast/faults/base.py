@@ -103,7 +103,7 @@ class End:
 
 
 class Mechanism(StrEnum):
-    """The mechanism that a fault uses. If a mechanism does not work on a machine, no fault that uses it does."""
+    """The mechanism that a fault uses. If it is unavailable on a machine, so is every fault that uses it."""
 
     SIGNAL = "signal"  # signals sent to processes on a host
     AGENT = "agent"  # a helper program that runs on the target host until it is stopped
@@ -136,9 +136,12 @@ class Fault(MayBeUnavailable[Cluster], ABC):
             kill. Both kinds are healed.
         probe_s: The minimum time between two calls of ``ended``.
         scope: The kinds of host that the fault applies to. Other targets are rejected before a lab starts.
-        heal_powers_on: False if healing never powers a target on, and so need not wait for other faults.
-        keeps_power_off: Whether the targets stay off until the fault is healed, which allows fast-forwarding.
-        needs_servers: Whether ``chaos`` and ``search`` use the fault only on systems with ``HasServers``.
+        heal_powers_on: Whether healing may power a target on. If so, healing may have to wait while another fault
+            keeps that target powered off.
+        keeps_power_off: Whether the targets stay powered off until the fault is healed. ``--fast-forward`` can then
+            skip the wait for the cluster's timeouts.
+        needs_servers: Whether the commands ``chaos`` and ``search`` pick this fault only for systems that have
+            PostgreSQL servers (``HasServers``).
     """
 
     name: str
@@ -153,9 +156,9 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     keeps_power_off: bool = False
     needs_servers: bool = False
     _destroys: tuple[FeatureKind, ...] = ()
-    """The kinds of cluster feature that this fault destroys on purpose, so that they need not work afterwards."""
+    """The features, such as logical slots, that this fault breaks on purpose. They need not work after the run."""
     _targets_hosts: bool = True
-    """Whether the fault's targets are hosts. False if they are something else, such as an operator."""
+    """Whether the fault's targets are hosts. False if they are something else, such as a Kubernetes operator."""
     _heal_wait_s: float = 0.0
     """Extra time that healing may take, in seconds, because it has to wait for a machine to reboot."""
 
@@ -187,8 +190,8 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Do any slow preparation before the workload starts, without disturbing the cluster.
 
-        ``on`` is the step's target. ``act`` must work even if ``set_up`` was not called. Raises
-        UnavailableError.
+        ``on`` is the target as the drill names it, such as ``primary``. ``act`` must work even if ``set_up`` was not
+        called. Raises UnavailableError.
         """
 
     @abstractmethod

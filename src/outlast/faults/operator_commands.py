@@ -24,7 +24,7 @@ class Operation(Fault):
     probe_s = 1.0
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report completion once the result is visible. If the operation hung, that may be long after ``act``."""
+        """Report completion once the operation's effect is visible. After a stall, that may be long after ``act``."""
         return End(Ending.COMPLETED, "") if (await self.effective(cluster, injection)).bit else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
@@ -133,8 +133,8 @@ class Restart(Operation):
 def _failure(error: ClusterError | TimeoutError) -> StalledError | HostError:
     """Return the error to raise for a failed operation.
 
-    A stalled operation gives StalledError, which counts against the cluster. A refused operation gives
-    HostError, which does not.
+    An operation that was accepted but never finished gives StalledError, which is judged as a failure of the cluster.
+    A refused operation gives HostError, which means only that the fault could not be injected.
     """
     if isinstance(error, TimeoutError):  # a command on a host started but did not finish
         return StalledError(str(error) or "the command timed out")

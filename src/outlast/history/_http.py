@@ -1,7 +1,7 @@
 """The HTTP requests that Outlast sent to a user's program.
 
-Each request is an operation of the program's workload. Its key is an index into ``ProgramRecord.requests``,
-whereas the operations that the program reports itself have no key.
+Each request is recorded in the history as an operation of the program's workload. The operation's key identifies
+the URL, as an index into ``ProgramRecord.requests``. Operations that the program reports itself have no key.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STREAK_MIN: Final = 10
 _STEADY_STREAK: Final = 50
 """The number of consecutive successes that shows that a URL is answering steadily.
 
-A service that fails one request in eight reaches such a streak only about once in 800 tries.
+For example, a service that fails one request in eight reaches such a streak only about once in 800 tries.
 """
 _STEADY_NS: Final = 10 * NS_PER_S
 """How long a streak of at least ``STREAK_MIN`` successes must last to count as steady at a low request rate."""

@@ -1,4 +1,4 @@
-"""The log lines and events that a run keeps for its reports, on the run's time axis."""
+"""The cluster's log lines and events that a run stores for its reports, timed from the start of the workload."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 CLUSTER_LOGS: Final = "logs"
-"""The key of the run note that holds the log lines and events."""
+"""The key under which a run's ``notes`` (its free-form metadata) store the log lines and events."""
 LOG_RULES: Final = "log_rules"
-"""The key of the run note that names the system whose log rules apply, if that is not the run's own system."""
+"""The key in a run's ``notes`` for the name of the system whose patterns are used to interpret the log lines.
+
+It is needed only if that system differs from the system that the run is recorded under.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,10 +42,10 @@ class RunLogEntry(Documented):
 
 @dataclass(frozen=True, slots=True)
 class ClusterLogs(Documented):
-    """What the nodes logged and what their orchestrator reported.
+    """The nodes' log lines, and the events that their orchestrator, such as Kubernetes, reported.
 
     Attributes:
-        notes: Remarks on what is missing, and on how the clients connected.
+        notes: Remarks for the reader of the report, on missing logs or events and on how the clients connected.
     """
 
     lines: tuple[RunLogEntry, ...] = ()

@@ -1,4 +1,4 @@
-"""The settings in which a lab differed from its programs' defaults, as a run stores them."""
+"""A run's record of the lab's settings that differed from the defaults of PostgreSQL, Patroni and other programs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 DIFFERENCES: Final = "differences"
-"""The key of the run note that holds the differences."""
+"""The key under which a run's ``notes`` (its free-form metadata) store the list of non-default settings."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,8 +20,8 @@ class SettingDifference(Documented):
     Attributes:
         default: The program's own default. It is "" if the setting is unset by default, and None if Outlast
             does not know it.
-        stated: Whether the cluster file, the drill or ``--set`` set the value explicitly. Otherwise, Outlast or
-            its profile chose the value.
+        stated: Whether the cluster file, the drill or ``--set`` set the value explicitly. Otherwise, Outlast
+            chose the value, by itself or through the cluster's ``profile`` setting.
         affects_failover: Whether the setting can change when a failover happens, what the failover loses or how
             long clients wait.
     """
@@ -35,7 +35,7 @@ class SettingDifference(Documented):
 
 
 def stored_differences(notes: Mapping[str, JSON]) -> tuple[SettingDifference, ...] | None:
-    """Return the differences in a run's notes; None for a run that did not record them."""
+    """Return the non-default settings that a run's notes record, or None if the run did not record them."""
     stored = notes.get(DIFFERENCES)
     if not isinstance(stored, list):
         return None

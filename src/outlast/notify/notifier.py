@@ -73,7 +73,7 @@ async def watch_primary(cluster: Cluster, tell: Tell) -> None:
 
 
 async def watch_alerts(cluster: Cluster, tell: Tell) -> None:
-    """Report every new alert event of the first service that receives alerts."""
+    """Report each alert that fires or is resolved. Only the lab's first service that receives alerts is watched."""
     for service in cluster.spec.services:
         kind: object = SERVICES.get(service.kind)
         if isinstance(kind, ReceivesAlerts) and service.name in cluster.lab.hosts:

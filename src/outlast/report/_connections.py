@@ -1,4 +1,7 @@
-"""Summarises the outcomes of the probe that opens new connections through a run's route."""
+"""Summarises a run's connection probe, a client that repeatedly opens a new connection and tries to write.
+
+The probe connects in the same way as the workload, for example through the same proxy.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _LIBPQ_PREFIX: Final = re.compile(r"^connection to server .*? failed: ")
 
 @dataclass(frozen=True, slots=True)
 class ConnectionCounts(Documented):
-    """Counts of the connection probe's attempts.
+    """The outcomes of Outlast's repeated attempts, during a run, to open a new connection and write through it.
 
     Attributes:
         refused: The number of attempts whose login or write returned an error.
@@ -32,7 +35,7 @@ class ConnectionCounts(Documented):
 
     @classmethod
     def of(cls, history: History) -> ConnectionCounts | None:
-        """Return the counts for a run, or None if it had no connection probe."""
+        """Return the counts for a run, or None if it recorded no connection attempts."""
         attempts = history.connections
         refused = [attempt for attempt in attempts if attempt.outcome == "refused"]
         unanswered = sum(attempt.outcome == "unanswered" for attempt in attempts)
@@ -41,15 +44,15 @@ class ConnectionCounts(Documented):
 
 
 def is_about_connections(check: Mapping[str, Any]) -> bool:
-    """Return whether the value of a check in a run's JSON is the downtime of new connections."""
+    """Return whether a check in a run's JSON report measured how long new connections failed."""
     return any(piece["details"].get(NEW_CONNECTIONS) for piece in check.get("evidence", ())[:1])
 
 
 def downtime_s(report: Mapping[str, Any]) -> float | None:
     """Return the downtime that was checked against the limit, from a run's JSON.
 
-    This is the downtime of new connections if the check used that, and otherwise the downtime of the
-    workload.
+    A run can measure downtime for clients that open new connections, and for the workload's clients. The first is
+    returned if a check was based on it, and otherwise the second.
     """
     key = "connect_outage_s" if any(map(is_about_connections, report["checks"])) else "outage_s"
     seconds: float | None = report.get(key)

@@ -23,7 +23,10 @@ TIMEOUT_S: Final = 2.0
 
 @runtime_checkable
 class ShowsWaits(Protocol):
-    """A cluster whose process titles show what each process is waiting for. The cluster must not share its hosts."""
+    """A cluster whose process titles show what each process is waiting for.
+
+    All processes on a host are attributed to that host's node, so the hosts must not be shared.
+    """
 
     def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
         """Return a description of each waiting process, keyed by its pid and title."""
@@ -32,7 +35,7 @@ class ShowsWaits(Protocol):
 
 @runtime_checkable
 class _ListsProcesses(Protocol):
-    """A cluster that lists its nodes' processes itself, because its hosts run no agent."""
+    """A cluster that lists its nodes' processes itself, because ``Host.processes`` is not available on its hosts."""
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]: ...
 

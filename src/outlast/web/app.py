@@ -1,6 +1,7 @@
-"""The web application: the page, the login, the event stream and the control API, all behind one ``Guard``.
+"""The web application: the page, the login, the event stream and the control API.
 
-An action request returns 202 with a job, which runs the corresponding ``outlast`` command.
+Every request must pass the access checks of one ``Guard``. A request for an action, such as injecting a fault, starts
+a background job that runs the corresponding ``outlast`` command, and gets the status 202.
 """
 
 from __future__ import annotations
@@ -108,7 +109,8 @@ async def report(run: Name) -> Response:
     if not _RUN_NAME.fullmatch(run) or not (folder / "run.json").is_file():
         return JSONResponse({"error": f"run {run} not found"}, 404)
     text = await asyncio.to_thread(lambda: page_of([(load_run(folder), folder)]))
-    # The report embeds its own policy, which is stricter than the server's: it allows only its one script, by hash.
+    # Replace the server's content security policy. The report embeds a stricter one, which allows only the report's
+    # own script, by its hash.
     return HTMLResponse(text, headers={"Content-Security-Policy": "frame-ancestors 'none'"})
 
 

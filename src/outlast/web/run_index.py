@@ -1,4 +1,4 @@
-"""Summaries of past runs for the page. They are cached, because a run changes only when it is checked again."""
+"""Summaries of past runs for the web UI. They are cached, because a stored run changes only if it is rechecked."""
 
 from __future__ import annotations
 

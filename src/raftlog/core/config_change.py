@@ -17,8 +17,8 @@ class MembershipError(Exception):
 class Op(IntEnum):
     """The operation to apply to one node.
 
-    UPDATE leaves the node's role as it is. It records the id of the node's data directory (its store), if an
-    id is given, and can carry a context.
+    UPDATE leaves the node's role as it is. It is used to record the id of the node's data directory
+    (``Change.store``), or to deliver data such as a new address (``ConfigChange.context``).
     """
 
     ADD_VOTER = 0
@@ -30,9 +30,9 @@ class Op(IntEnum):
 class Transition(IntEnum):
     """How a change uses joint consensus.
 
-    AUTO enters a joint configuration only if a ConfigChange has several changes, not counting updates that
-    record a store. JOINT_IMPLICIT and JOINT_EXPLICIT always enter a joint configuration. The leader leaves
-    the joint configuration automatically, except with JOINT_EXPLICIT.
+    AUTO enters a joint configuration only if a ConfigChange has several changes, not counting UPDATEs that
+    record a data directory's id. JOINT_IMPLICIT and JOINT_EXPLICIT always enter a joint configuration. The leader
+    leaves the joint configuration automatically, except with JOINT_EXPLICIT.
     """
 
     AUTO = 0
@@ -56,7 +56,9 @@ class Change:
 _HEAD = struct.Struct(">BH")
 _ONE = struct.Struct(">BQ")
 _WITH_STORES = 0x80
-"""A flag in the first byte. If it is set, the changes are followed by one length-prefixed store id each.
+"""A flag in the first byte of an encoded ConfigChange.
+
+If it is set, the list of changes is followed by one length-prefixed data directory id (``store``) for each change.
 
 Older versions cannot read this encoding, so the flag is not used until every member has been upgraded.
 """

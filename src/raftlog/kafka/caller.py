@@ -24,7 +24,7 @@ CALLER: ContextVar[Caller] = ContextVar("caller")
 def topic_denied(operation: Operation, name: str) -> str:
     """Return the authorization error for an operation on a topic, or "" if it is allowed.
 
-    Check this before checking whether the topic exists.
+    Call this before checking whether the topic exists, so that an unauthorized client cannot learn which topics do.
     """
     return "" if CALLER.get().user.topics.allows(operation, name.encode()) else "TOPIC_AUTHORIZATION_FAILED"
 

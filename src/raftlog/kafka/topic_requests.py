@@ -1,4 +1,7 @@
-"""Requests that create, grow and delete topics, or delete their records. Errors take precedence as in Kafka."""
+"""Handles the requests that create topics, add partitions, delete topics or delete records.
+
+If several errors apply to a request, the one that Kafka would report is returned.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""A complete node, which recovers its state from disk, connects to its peers and runs its shards.
+"""A raftlog server node, which recovers its state from disk, connects to its peers and runs its shards.
 
-A node has a replica of every shard. The shards share the data directory, the write-ahead log, the tick timer
-and the links to peers.
+A shard is one Raft group, and a node has a replica of every shard. The shards share the data directory, the
+write-ahead log, the tick timer and the links to peers.
 """
 
 from __future__ import annotations
@@ -61,7 +61,10 @@ class Node:
         self.writer: LogWriter
         self.peers: Peers
         self.version: ClusterVersion
-        """The cluster's command version. Check it before proposing a command that older versions do not support."""
+        """Tracks which version of the log's command set the cluster supports.
+
+        Check it before proposing a command that older releases do not understand.
+        """
         self.catalog: Catalog
         self.members: Members
         self.recovery_s = 0.0
@@ -134,7 +137,7 @@ class Node:
         self.writer = LogWriter(self.wal, self.peers.flush)
         pulls = asyncio.Semaphore(config.snapshot.max_concurrent)
         self.shards = [Shard(config, files, self.writer, self.peers, pulls, self._fail) for files in restored]
-        # A snapshot that was restored from a bucket may require a newer version than store.json records.
+        # A snapshot that was restored from S3 may require a newer command-set version than store.json records.
         self.version.note(max(files.version for files in restored), "the snapshot")
 
     def _log_needs(self, version: int) -> None:
@@ -193,7 +196,7 @@ class Node:
             shard.snapshot_lost(int(inbound.hello["node"]))
 
     def _disowned(self, peer: int) -> None:
-        """Handle a peer that has a different data directory on record for this node, normally by stopping the node.
+        """React to a peer's report that it knows this node's ID under a different data directory. Normally, stop.
 
         The mismatch usually means that this node's disk was wiped, or that an old snapshot was restored.
         """
@@ -212,9 +215,9 @@ class Node:
     # --- stopping -----------------------------------------------------------------------------------------
 
     def _unhandled(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Stop the node if any callback runs out of memory or hits a disk error.
+        """Stop the node if an event loop callback raises a memory, disk or corruption error that nothing handles.
 
-        Only a client's request may fail in this way without stopping the node.
+        The handling of a client's request is the only place where such an error need not stop the node.
         """
         if isinstance(error := context.get("exception"), MemoryError | StorageError | CorruptError):
             self._fail(failure_of(error))

@@ -1,4 +1,7 @@
-"""This node's replica of one Raft group: its core, state machine and snapshots, and the leader's periodic tasks."""
+"""A shard, which is this node's replica of one Raft group.
+
+It combines the Raft algorithm (``core``), the state machine and the snapshots, and runs the leader's periodic tasks.
+"""
 
 from __future__ import annotations
 
@@ -36,9 +39,12 @@ log = logging.getLogger("raftlog")
 _SNAPSHOT_PATIENCE_S: Final = 60.0
 _APPEND_BYTES_MAX: Final = 512 << 10
 _APPLYING_BYTES_MAX: Final = 512 << 10
-"""The limit on the bytes applied at a time. Even this much can be 7,000 record batches, which delay heartbeats."""
+"""The most bytes of committed entries that are applied to the state machine at a time.
+
+It is small because applying entries delays heartbeats, and even this much can hold 7,000 record batches.
+"""
 _FIRST: Final = 1
-"""The index of the snapshot with which every founding node starts. It holds the initial membership."""
+"""The log index of the snapshot that each original member of a cluster starts from. It lists the first members."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +54,7 @@ class ShardFiles:
     Attributes:
         machine: The state machine, restored from the newest snapshot.
         point: The position of that snapshot in the log.
-        version: The command version that the snapshot requires.
+        version: The version of the log's command set that a node must support in order to use the snapshot.
     """
 
     folder: Path
@@ -59,7 +65,10 @@ class ShardFiles:
 
 
 def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> ShardFiles:
-    """Restore a shard's newest snapshot, or create the initial snapshot on a founding node.
+    """Restore a shard from its newest snapshot.
+
+    If there is none, a node that joins an existing cluster starts empty. Any other node creates an initial snapshot
+    that lists the configured peers as voters.
 
     Raises RaftlogError. The cost is linear in the size of the partition files' indexes.
     """
@@ -186,7 +195,7 @@ class Shard:
         self.ready_loop.receive(plain)
 
     def unreachable(self, node: int) -> None:
-        """Report to the core that a message to a peer was lost."""
+        """Report to the Raft core that a message to a peer was lost."""
         self.core.report_unreachable(node)
         progress, link = self.core.progress().get(node), self._peers.links.get(node)
         if (
@@ -210,7 +219,10 @@ class Shard:
         self._watch_snapshots()
 
     def _note_active(self) -> None:
-        """Remember which members are active, because each quorum check clears the flag until their next reply."""
+        """On the leader, count each active member as in sync for the next election timeout.
+
+        The ``active`` flag alone is not enough, because each quorum check clears it until the member's next reply.
+        """
         self._ticks += 1
         if self.core.leads:
             until = self._ticks + self._config.tick("election_ticks")

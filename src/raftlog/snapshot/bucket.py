@@ -1,6 +1,6 @@
 """Stores snapshots in an S3 bucket, as one small object per snapshot and one object per piece.
 
-A piece is the part of a partition's file that a snapshot covers.
+A partition's messages are stored in several files. A piece is the part of one such file that a snapshot covers.
 
     PREFIX/pieces/TOPIC/PARTITION/BASE-LENGTH-CRC   compressed messages; immutable, so uploaded only once
     PREFIX/snapshots/INDEX-TERM.snap                written last, so a snapshot that exists is complete
@@ -45,13 +45,15 @@ class Bucket:
             self._client = _client(settings)
 
     def upload(self, snapshot: Snapshot, topics: Path, keep: int) -> int:
-        """Upload a snapshot and those of its pieces that the bucket lacks. Return the bytes sent.
+        """Upload a snapshot, and the parts of partition files (pieces) that it needs and the bucket lacks.
+
+        Return the number of bytes sent.
 
         Raises RaftlogError.
 
         Args:
-            keep: The number of snapshots to keep. Older ones are deleted, with the pieces that only they
-                refer to.
+            keep: The number of snapshots to keep. Older snapshots are deleted, and so is every piece that no
+                remaining snapshot refers to.
         """
         with _client_errors():
             there = set(self._list("pieces/"))
@@ -144,7 +146,7 @@ def _client(settings: ObjectStoreSettings) -> Any:
 
 
 def _unpacked(stored: bytes, piece: Piece, name: str) -> bytes:
-    """Return a piece's decompressed and verified bytes.
+    """Decompress a piece (part of a partition's file) that was downloaded, and verify its length and checksum.
 
     Every codec is tried, because a piece keeps the codec that was configured when it was first uploaded.
     """

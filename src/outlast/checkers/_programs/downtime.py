@@ -42,7 +42,7 @@ later than the cluster the program recovered, or None if the program never recov
 _IDLE_NS: Final = 3 * NS_PER_S
 """How long a program must do nothing to count as idle. Programs with long regular pauses are allowed more time."""
 _PROBE_PAUSE_NS: Final = 13 * NS_PER_S // 10
-"""A longer interval than this between the connection probe's commits means that the cluster was down."""
+"""The cluster counts as down if Outlast's own test writes did not succeed for longer than this."""
 _SAME_TIME_S: Final = 1.0
 _STEADY_COMMITS: Final = 4
 _STEADY_NS: Final = 10 * NS_PER_S
@@ -84,8 +84,8 @@ class ProgramOutage(Outage):
         if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
         history = _while_running(history, work_ns)
-        # Each fault can explain two long pauses, so drop that many. The remaining pauses are normal for the
-        # program, for example between bursts of work.
+        # Attribute the longest pauses to the faults, two for each fault, and drop them. The remaining pauses are
+        # normal for the program, for example between bursts of work.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
         pause_ns = max(usual_ns, _pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults))
         busy = _without_last_pause(history, work_ns, pause_ns)
@@ -105,7 +105,7 @@ class ProgramOutage(Outage):
     def _of_whole_program(
         self, history: History, record: ProgramRecord, gap: _Gap, usual_ns: int, pause_ns: int
     ) -> Finding:
-        """Return the finding for a gap in all of the program's work, allowing for the program's normal pauses.
+        """Return the finding for a period in which the whole program did no work, allowing for its normal pauses.
 
         Args:
             usual_ns: The program's longest pause before the first fault.
@@ -201,7 +201,7 @@ class ProgramOutage(Outage):
         return _Gap(finding, start_ns, end_ns, ended)
 
     def _gap(self, history: History, function: str, served: Mask) -> _Gap:
-        """Return the longest gap between the ``served`` operations, ignoring other acks of ``function``."""
+        """Return the longest gap between the operations that the mask ``served`` selects. Others are ignored."""
         ops = history.ops
         if not served.any():  # No commit survived, so keep only the first ack to mark where the gap starts.
             served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
@@ -289,7 +289,10 @@ def _pause_before_faults_ns(history: History, record: ProgramRecord, work_ns: I6
 
 
 def _without_last_pause(history: History, work_ns: I64, pause_ns: int) -> History:
-    """Cut the history at the last operation, if the program had recovered and the run ended in a normal pause."""
+    """Return the history cut off at the last operation, if the run ended during one of the program's normal pauses.
+
+    That pause then does not count as downtime. The last operation must be later than the end of every fault.
+    """
     last_ns = int(work_ns[-1])
     settled_ns = max((fault.end_ns or fault.at_ns for fault in history.faults), default=NEVER)
     is_pause = pause_ns > NS_PER_S and settled_ns < last_ns < history.end_ns < last_ns + 1.5 * pause_ns
@@ -314,7 +317,7 @@ def _is_steady(history: History, times_ns: I64) -> bool:
 
 
 def _exit_ns(history: History) -> int | None:
-    """Return when a single-process program exited successfully before the end of the run, or None."""
+    """Return when the program's lowest-numbered process exited, or None if it failed or lasted until the run ended."""
     ops = history.ops
     ends = np.flatnonzero(ops.f_is(ENDED))
     first = ends[np.argmin(ops.process[ends])] if len(ends) else None
@@ -324,7 +327,7 @@ def _exit_ns(history: History) -> int | None:
 
 
 def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: int) -> str:
-    """Return why the run did not test the program, such as that it was idle at the first fault, or "" if it did."""
+    """Return why the faults did not test the program (it was idle at the first fault, for example), or else ""."""
     if not history.faults:
         return ""
     if not record.has_connected:

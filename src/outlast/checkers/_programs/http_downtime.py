@@ -26,10 +26,12 @@ from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.units import NS_PER_S
 
 _LUCK_FACTOR: Final = 3
-"""The factor by which a URL's results must exceed what chance produced, to count as evidence.
+"""The safety factor for telling a real change in a URL's behaviour from chance. It is used in two tests.
 
-A streak of successes that a fault or the end of the run cut short must be this many times as long as any earlier
-streak in the same outage. The failure rate in an outage must be over this many times the rate before the fault.
+A streak of successes that is cut short by a fault, or by the end of the run, counts as a recovery only if it is at
+least this many times as long as every earlier streak in the same outage.
+
+An outage fails the check only if its failure rate is more than this many times the rate before the first fault.
 """
 _NOTICEABLE_NS: Final = 3 * NS_PER_S
 """The shortest period without requests, or without a writable cluster, that the check treats as significant.
@@ -132,7 +134,7 @@ def _lucky_successes(history: History, sent: I64) -> I64:
             is_proof[streak], luckiest = True, 0
         else:
             luckiest = max(luckiest, len(streak))
-    if len(answered) and is_proof[answered[-1]]:  # a slow request at the very end does not begin an outage
+    if len(answered) and is_proof[answered[-1]]:  # a request pending at the end is not a new outage
         is_proof[sent[len(answered) :]] = True
     return sent[ops.outcome_is(Outcome.OK)[sent] & ~is_proof[sent]]
 

@@ -1,4 +1,7 @@
-"""Measures downtime for new connections. A single surviving session can hide such downtime from the workload."""
+"""Measures for how long new connections could not commit.
+
+The workload alone can miss such downtime, because one session that stays connected keeps its writes succeeding.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +18,13 @@ from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 
 NEW_CONNECTIONS: Final = "new_connections"
-"""A key in the details of the outage check's first evidence. It is True if the value is ``connect_outage_s``."""
+"""A key in the ``details`` of the outage check's first piece of evidence.
+
+It is True if the check reports the downtime of new connections, and not that of the workload's sessions.
+"""
 
 SAME_OUTAGE_S: Final = 1.0
-"""The margin, in seconds, within which the downtimes of the connection probe and the workload count as the same.
+"""The margin, in seconds, within which the downtime of new connections and that of the workload count as the same.
 
 Within this margin the workload's figure is preferred, because it is more precise.
 """
@@ -43,7 +49,7 @@ class ConnectGap(NamedTuple):
 
 
 def unmeasured_reason(history: History) -> str:
-    """Return why the connection probe's attempts cannot be used to measure downtime, or ""."""
+    """Return why the run's attempts to open new connections cannot be used to measure downtime, or "" if they can."""
     attempts = history.connections
     if broken := [attempt for attempt in attempts if attempt.outcome == "probe-failed"]:
         return f"Outlast's connection probe failed: {broken[0].error}"
@@ -68,8 +74,8 @@ def longest_connect_gap(history: History) -> ConnectGap | None:
 def _counted_gaps(history: History) -> list[ConnectGap]:
     """Return the gaps between committed connection attempts, from the first fault to the end of the workload.
 
-    The list starts with a gap of zero length, so it is never empty. The same period counts for the workload's
-    downtime.
+    The workload's own downtime is measured over the same period. The list starts with a gap of zero length, so it is
+    never empty.
     """
     begin_ns = max(history.start_ns, min((fault.started_ns for fault in history.faults), default=0))
     return [ConnectGap(begin_ns, begin_ns, True)] + [
@@ -80,9 +86,11 @@ def _counted_gaps(history: History) -> list[ConnectGap]:
 
 
 def _gaps(history: History) -> Iterator[ConnectGap]:
-    """Yield the gap between each two commits of the probe, measured from the first attempt after the earlier commit.
+    """Yield the gap between each two consecutive connection attempts that committed.
 
-    The probe's pause before the attempt that succeeded is deducted: the route may have worked throughout it.
+    A gap starts with the first attempt after the earlier commit. It ends with the later commit, less the interval
+    between the start of the last failed attempt and the start of the successful one. Connecting may have been
+    possible during all of that interval.
     """
     failed: list[ConnectionAttempt] = []
     committed_ns = 0

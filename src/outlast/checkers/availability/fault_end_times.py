@@ -1,4 +1,7 @@
-"""Finds when each fault actually ended, which may be long before it was healed. Rejoin time is measured from then."""
+"""Finds when each fault actually ended, which may be long before Outlast healed it.
+
+The time that a node takes to rejoin the cluster is measured from the actual end.
+"""
 
 from __future__ import annotations
 

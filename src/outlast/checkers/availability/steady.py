@@ -1,7 +1,7 @@
 """Checks the throughput and the success rate between faults.
 
-The outage check covers the time during faults. Here, a fault's window ends ``GRACE_S`` after the first
-acknowledgement since it was healed.
+The time during faults is left out, because the outage check covers it. For each fault, the time that is left out (its
+"window") ends ``GRACE_S`` after the first write that is acknowledged once the fault is over.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ from outlast.history.wording import percent_beside
 from outlast.units import NS_PER_S
 
 GRACE_S: Final = 1.0
-"""How long a fault's window lasts beyond the first ack after the fault, so that the clients can clear their backlog."""
+"""How long after the first acknowledged write following a fault the measurement resumes, in seconds.
+
+This gives the clients time to clear their backlog.
+"""
 
 QUIET_MIN_S: Final = 3.0
 """The minimum total time without a fault, in seconds, that is needed to measure throughput."""
@@ -89,7 +92,10 @@ def _no_time(name: str, limit: float, quiet_s: float) -> Finding:
 
 
 def _windows(history: History, workload: str) -> tuple[Window, ...]:
-    """Return the fault windows, each extended to ``GRACE_S`` after the first acknowledgement since its end."""
+    """Return the periods to leave out of the measurement.
+
+    Each begins with a fault, and ends ``GRACE_S`` after the first write that is acknowledged once the fault is over.
+    """
     acked = np.sort(history.ops.complete_ns[durable_acks_of(history, workload, lasting=False)])
     windows = []
     for start, end in fault_windows(history):

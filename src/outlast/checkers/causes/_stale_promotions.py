@@ -23,7 +23,8 @@ class StalePromotion(NamedTuple):
 def stale_promotions(history: History) -> list[StalePromotion]:
     """Return the stale promotions that the probes saw, in time order.
 
-    There are none if the run began with several primaries, such as shards, whose timelines are unrelated.
+    The result is empty if several nodes began the run as primaries, as in a sharded cluster. Their timelines are
+    unrelated and cannot be compared.
     """
     probes = [seen for seen in history.observations if seen.source == "node" and seen.timeline]
     first_roles = {seen.node: seen.role for seen in sorted(probes, key=lambda seen: -seen.at_ns)}

@@ -1,4 +1,7 @@
-"""Helpers for the checkers of write workloads: which writes were acknowledged, and which of them survived."""
+"""Helpers for the checkers of write workloads: which writes were acknowledged, and which of them survived.
+
+The "final read" is the data that Outlast reads back from the cluster at the end of a run.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +36,10 @@ def requests_of(history: History, workload: str) -> Mask:
 
 
 def durable_acks_of(history: History, workload: str, *, lasting: bool = True) -> Mask:
-    """Return the mask of the application's acknowledged writes that survived.
+    """Return the mask of the workload's acknowledged writes that survived, without those of Outlast's own probes.
 
-    All acknowledged writes count as surviving if ``lasting`` is False or there is no final read.
+    A write survived if the final read, at the end of the run, found its value. All acknowledged writes count as
+    surviving if ``lasting`` is False or there is no final read.
     """
     acks = requests_of(history, workload) & history.ops.outcome_is(Outcome.OK)
     values = final_values(history, workload) if lasting else None
@@ -59,7 +63,10 @@ def found_in(values: I64, wanted: I64) -> Mask:
 
 
 def missing_writes(history: History) -> Iterator[tuple[str, Mask]]:
-    """Yield each workload in the final read, with the mask of its writes that are absent, whatever their outcome."""
+    """Yield each workload's name with the mask of its writes that the final read did not find.
+
+    The mask includes failed and indeterminate writes as well as acknowledged ones.
+    """
     if history.final is None:
         return
     for workload in history.final.values:

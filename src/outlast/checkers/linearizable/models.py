@@ -4,8 +4,8 @@ A model is a pure function: ``step(state, call)`` returns the next state, or Non
 that state. None is also a legal state, so the next state is wrapped in a tuple, ``(state,)``. States and
 calls are hashable.
 
-For a mutex with owners, the owner is the operation's value or the client that the value names, or else the
-process.
+For a mutex with owners, an operation's value identifies its caller. If the value is a map, its ``client`` entry is
+used instead. If that gives no caller, the process that ran the operation is the caller.
 
 Sources: knossos.model for register, cas-register, mutex and multi-register (in which a read of nil is a read
 of an unknown value); Porcupine's etcd and kv models; Herlihy and Wing (TOPLAS 1990) for the FIFO queue;
@@ -29,7 +29,7 @@ UNKNOWN: Final = Atom("unknown")
 """The placeholder for the value of a read whose result is unknown."""
 
 _SHORT: Final = 64
-"""The length, in characters, below which a decoded payload is cached."""
+"""The result of decoding an operation's JSON payload is cached if the payload has fewer characters than this."""
 
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 WRITES: Final = frozenset({"w", "write", ":w", ":write"})
@@ -71,15 +71,15 @@ class Model:
     def is_pure(self, call: Call) -> bool:
         """Return whether the call only reads.
 
-        Such a call leaves the state unchanged, except that it may fix the value of a register that was never
-        written.
+        Such a call leaves the state unchanged, with one exception: in the multi-register model, the first read of
+        a register that was never written determines that register's initial value.
         """
         if self.name == "multi-register" and isinstance(call.value, tuple):
             return all(isinstance(mop, tuple) and mop and mop[0] in _READS for mop in call.value)
         return call.f in self.pure or (call.f == "cas" and is_miss(call))
 
     def says_nothing(self, call: Call) -> bool:
-        """Whether the call is pure and always legal, so that the search can skip it."""
+        """Return whether the call is a read with an unknown result. It is always legal, so the search can skip it."""
         return call.f in self.pure and call.value == UNKNOWN
 
 
@@ -313,8 +313,8 @@ MODELS: Final[dict[str, Model]] = {
 def decode(model: str, f: str, value: int | None, payload: str | None) -> Hashable:
     """Decode the value of a call.
 
-    A read with neither a value nor a payload is UNKNOWN. Porcupine's logs use ``[null]`` for a read that saw
-    nil.
+    A read, get, dequeue or pop with neither a value nor a payload decodes to UNKNOWN. A register read with the
+    payload ``[null]`` decodes to None, because that is how Porcupine's logs record a read of nil.
 
     Args:
         value: The operation's integer value, or None.

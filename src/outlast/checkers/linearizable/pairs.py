@@ -1,8 +1,9 @@
-"""A linearizability search for queues with repeated elements that does not track the contents of the queue.
+"""A linearizability search for FIFO queues in which the same value may be enqueued more than once.
 
-The general search must order overlapping enqueues long before a dequeue shows whether that order was right.
-In a FIFO queue, the k-th dequeue removes the element of the k-th enqueue. This search therefore linearizes
-the two as a pair, and a configuration only needs to record which operations remain.
+The general search tracks the contents of the queue, so it must order overlapping enqueues long before a dequeue
+shows whether that order was right. In a FIFO queue, the k-th dequeue removes the element of the k-th enqueue.
+This search therefore linearizes the two as a pair. Its state records which operations remain, and not what the
+queue contains.
 
 A pair can come next if both operations began before any remaining dequeue completed, and the enqueue began
 before any remaining enqueue completed. A dequeue can return "empty" if, in addition, no remaining enqueue
@@ -23,7 +24,10 @@ from outlast.checkers.linearizable.search import OPEN
 _SLICE: Final = 10_000
 _CONFIGURATION_BYTES: Final = 600
 _Done = tuple[int, int]
-"""The linearized operations of a list, as (low, mask): all below index ``low``, and ``low + i`` if bit i is set."""
+"""Records which operations in a list have been linearized, as (low, mask).
+
+All operations below index ``low`` have been. So has the operation at ``low + i``, if bit i of ``mask`` is set.
+"""
 
 
 class _Configuration(NamedTuple):
@@ -33,7 +37,7 @@ class _Configuration(NamedTuple):
         used: A bit mask of the crashed enqueues (those with an unknown outcome) that are assumed to have taken
             effect.
         taken: The number of crashed dequeues that are assumed to have taken effect.
-        time: The latest invocation among the linearized operations.
+        time: The latest start time among the linearized operations.
     """
 
     enqueued: _Done
@@ -44,10 +48,10 @@ class _Configuration(NamedTuple):
 
 
 def search_pairs(queue: ObjectHistory) -> Rival | None:
-    """Return the search for one queue, or None if this algorithm cannot handle the queue.
+    """Return a generator that runs the search on one queue's history, or None if this algorithm does not apply.
 
-    The algorithm does not apply if nil is enqueued, because dequeuing nil looks the same as "empty", or if a
-    crashed dequeue has a known value.
+    It does not apply if nil is enqueued, because dequeuing nil looks the same as "empty". Nor does it apply if a
+    dequeue that never completed has a recorded value.
     """
     spans = queue.spans()
     if any(span.call.f == "enqueue" and span.call.value is None for span in spans):
@@ -70,7 +74,7 @@ class _Pairs:
             self._crashed_with[span.call.value] = self._crashed_with.get(span.call.value, 0) | 1 << place
 
     def run(self) -> Rival:
-        """Search depth first, and yield the memory use after each slice of steps."""
+        """Search depth first, and yield the estimated memory use in bytes after every ``_SLICE`` steps."""
         waiting = [_Configuration((0, 0), (0, 0), 0, 0, -1)]
         seen: dict[tuple[_Done, _Done], list[_Configuration]] = {}
         steps, blocked = 0, (-1, -1)

@@ -31,7 +31,7 @@ ANOMALIES: Final = {
     "no-snapshot-order": "no version order is consistent with snapshot isolation",
     "no-serial-order": "no version order is consistent with a serial execution",
 }
-"""The description of each anomaly, by its name without a variant suffix."""
+"""The description of each anomaly, by its name without the suffix ``-process`` or ``-realtime``."""
 
 _VARIANTS: Final = {
     "": "",

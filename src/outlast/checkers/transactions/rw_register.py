@@ -1,7 +1,7 @@
 """Derives the dependencies between transactions that write and read registers.
 
-Each value is written once per key, so a read identifies its write (wr). The version order can be inferred
-only in part, by these rules:
+Each value is written once per key, so a read identifies its write (wr). The order of a key's values (the version
+order) can be inferred only in part, by these rules:
 
 - Nil comes before every value.
 - If a transaction reads one value of a key and then writes another, the second comes after the first.
@@ -11,8 +11,9 @@ only in part, by these rules:
 
 version_order_check.py then checks whether the remaining versions can be ordered at all.
 
-Source: Elle, rw_register.clj (initial state, wfr-keys). Elle's linearizable-keys also uses reads. Here, the
-real-time edges find the same stale reads, with a better witness.
+Source: Elle, rw_register.clj (initial state, wfr-keys). Elle's linearizable-keys option also infers version
+order from the timing of reads. That rule is left out here, because the real-time edges between transactions find
+the same stale reads and give a better counterexample.
 """
 
 from __future__ import annotations
@@ -31,16 +32,17 @@ from outlast.history.txn import Txns
 _FEW_PAIRS = 64
 """The largest number of (reader, later writer) pairs of one version that are connected by direct edges.
 
-More pairs may be connected through auxiliary nodes, which avoids a quadratic number of edges.
+Above this number, the dependency graph may link the readers to the writers through auxiliary nodes, which avoids
+a quadratic number of edges.
 """
 
 Version = tuple[int, int]
-"""A version, as (key, value). The value is NONE for nil."""
+"""A version, as (key, value). A nil (unset) value is stored as the sentinel ``NONE``."""
 
 
 @dataclass(slots=True)
 class RegisterHistory:
-    """A register history, indexed by version.
+    """A history of transactions on registers, indexed by version. A version is a (key, value) pair.
 
     Attributes:
         writer: For each version, the transaction whose last write of the key produced that version.
@@ -57,7 +59,7 @@ class RegisterHistory:
         nil_writers: For each key, the transactions whose last write of it was nil.
         nil_reads: The acknowledged reads of nil on keys to which nil was also written, as (transaction, key,
             whether the transaction later wrote the key). Such a read may have seen any of those writes, or none.
-        duplicate: The (micro-operation, transaction) of a value that was written twice, or None.
+        duplicate: The first write found to repeat a value of its key, as (micro-operation, transaction), or None.
     """
 
     txns: Txns
@@ -144,7 +146,7 @@ class RegisterHistory:
             self.internal.append(contradicts)
 
     def _write(self, txn: int, version: Version, before: int | None, mop: int, *, failed: bool) -> None:
-        """Record a write. ``before`` is the transaction's previous write of the key, or None."""
+        """Record a write. ``before`` is the value that the same transaction last wrote to the key, or None."""
         key, value = version
         if not failed and before is not None and before != NONE:
             self.overwritten[key, before] = txn
@@ -249,10 +251,10 @@ class RegisterHistory:
         ]
 
     def _write_order(self, inferred: str) -> list[tuple[Version, Version]]:
-        """Return the (earlier, later) versions that real time or process order implies, without transitive pairs.
+        """Return the (earlier, later) pairs of versions that real-time order or process order implies.
 
-        Like Elle's realtime-graph, this keeps a frontier of the acknowledged writes that no later
-        acknowledged write has superseded.
+        Pairs that follow from other pairs by transitivity are left out. To do so, each write is ordered only after
+        the acknowledged writes that no later acknowledged write has superseded, as in Elle's realtime-graph.
         """
         by_key: dict[tuple[int, int], list[tuple[int, bool, int]]] = defaultdict(list)
         txns = self.txns

@@ -51,7 +51,7 @@ _OWN_OPTIONS: Final = {
 async def assess_at_place(
     sources: tuple[str, ...], options: AssessOptions, objectives: RecoveryObjectives
 ) -> int:
-    """Run the assessment in place or on a scratch copy, and print it. Return the exit status."""
+    """Assess the user's running cluster or a temporary copy of it, print the result, and return the exit status."""
     _check_options(sources, options)
     progress, store = AssessProgress(), new_run_folder("assess")
     wanted = PlaceRequest(

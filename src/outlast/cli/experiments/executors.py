@@ -1,4 +1,4 @@
-"""The options ``--executor`` and ``--jobs``, which choose where and how many runs are executed in parallel."""
+"""The options ``--executor`` and ``--jobs``, which choose where runs execute and how many execute at once."""
 
 from __future__ import annotations
 
@@ -41,9 +41,8 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     Raises ConfigError or UnavailableError.
     """
     if where == LOCAL:
-        from outlast.experiments.campaigns.executor import (
-            LocalExecutor,  # imported here, because --review-only needs only this module's options
-        )
+        # Imported here, so that a command that starts no runs (--review-only) does not load the executor.
+        from outlast.experiments.campaigns.executor import LocalExecutor
 
         yield partial(LocalExecutor, jobs)
         return

@@ -139,7 +139,7 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
     from outlast.cli.console import ERR, Reporter
 
     if click.get_current_context().get_parameter_source("wait") is not click.core.ParameterSource.DEFAULT:
-        # An explicit --wait must not be extended on a busy machine, so cancel out the later scaling.
+        # Timeouts are later lengthened on a busy machine. An explicit --wait must be exact, so undo that in advance.
         wait = unscaled(wait)
     cluster = lookup.attach(lab, lookup.LOOK)
     with Reporter("heal", quiet=as_json) as progress:

@@ -97,7 +97,7 @@ async def matrix(options: MatrixOptions) -> int:
     Each run gets a new lab. The table shows the measured downtime next to the downtime that the cluster manager's
     timeouts predict, and gives the reason for each skipped combination. Use ``outlast report`` to see it again later.
     """
-    # This also raises an error for an invalid key, before any other check.
+    # Split the --set options first, so that an invalid key is reported before any other error.
     for_cluster, _for_drill = split_overrides(options.sets)
     if options.systems is None:
         as_it_is(options.lab, *for_cluster)

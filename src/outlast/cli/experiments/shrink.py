@@ -128,8 +128,8 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
     history, document = load_run(source)
     findings = _blamed(document, source)
     blamed = frozenset(str(finding["name"]) for finding in findings)
-    # Run each candidate for a fixed duration, because the shrinker adjusts the duration to each candidate's
-    # timeline.
+    # Run each reduced drill for its full duration, instead of stopping when the cluster recovers. The shrinker
+    # already fits the duration to the remaining faults.
     drill = replace(stored_drill(document.drill, str(source)), until="duration")
     whole = Reproducer(drill, stored_cluster(document.cluster, str(source)))
     async with executors(options.executor, options.jobs) as executor_for:
@@ -200,9 +200,11 @@ def _blamed(document: RunDocument, source: Path) -> list[Mapping[str, JSON]]:
 async def _finish(shrinker: Shrinker, case: Reproducer, options: ShrinkOptions) -> tuple[Reproducer, Tally]:
     """Reduce the workload and the cluster, and measure the failure rate with new runs.
 
-    The reduction is undone if it makes the failure too rare. It is skipped for a failure that depends on
-    timing: limits on time and throughput apply to one workload on one cluster, and a smaller one could miss
-    them for a different reason.
+    The reduction is undone if it makes the failure too rare.
+
+    It is skipped with ``--faults-only``, and if a failed check depends on timing, as limits on durations, throughput
+    and error counts do. Such a limit was set for the original workload and cluster. A smaller workload or cluster
+    could violate it for a reason that has nothing to do with the original failure.
     """
     as_it_is = options.faults_only or any(map(is_by_time, shrinker.blamed))
     smaller = case if as_it_is else await shrinker.reduce(case)

@@ -15,7 +15,7 @@ from outlast.extras import checkout
 from outlast.history.wording import plural
 
 _HIDDEN_EXAMPLES: Final = (".env.test", ".env.prod")
-"""The only dotfiles that are copied. Other names that start with a dot are the caches of tools."""
+"""The only dotfiles that are copied. Other names that start with a dot are skipped, because they are tool caches."""
 
 
 @click.command()
@@ -46,7 +46,7 @@ def examples(folder: Path, as_json: bool) -> None:
 
 
 def _shipped() -> dict[Path, bytes]:
-    """Return the contents of the examples by relative path. The wheel has them inside the package."""
+    """Return the contents of the examples by relative path. In a wheel, they are in ``outlast/examples``."""
     root = (checkout() or Path(outlast.__file__).parent) / "examples"
     return {
         name: (root / name).read_bytes()

@@ -82,7 +82,7 @@ def show(names: tuple[str, ...], as_json: bool) -> None:
 def _kind_of(name: str, wanted: str | None) -> str:
     """Return the kind that a name or a file refers to. Raises ConfigError if there is none, or several."""
     kinds = [kind for kind, showable in SHOWABLE.items() if kind != "rule" and name in showable.names()]
-    # A rule is often named after the fault that it prevents. The name alone then means the fault.
+    # A review rule often has the same name as a fault. Without an explicit kind, such a name means the fault.
     if (wanted == "rule" or not kinds) and name in _rule_names():
         kinds.append("rule")
     is_file = os.path.isfile(name)  # noqa: PTH113 - Path.is_file raises for a name that is too long

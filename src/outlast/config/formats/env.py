@@ -24,8 +24,8 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
     Args:
         text: The file's content.
         file: The file's name, for errors.
-        wanted: The keys whose values are read, or None for all keys. Any other key gets the value "". It is assumed
-            to belong to another program, so it may be repeated, and its quoted value may span lines.
+        wanted: The keys whose values are read, or None for all keys. Any other key is assumed to belong to another
+            program and gets the value "". Such a key may be repeated, and its quoted value may span lines.
     """
     values: dict[str, tuple[str, int]] = {}
     for number, line, key, rest, _, _ in env_entries(

@@ -1,4 +1,4 @@
-"""The interface to a "place": an environment, other than Outlast's own labs, in which an assessment runs."""
+"""The interface for running an assessment outside Outlast's own labs, for example on an attached cluster."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from outlast.systems.assessment import FailureMode
 
 @dataclass(frozen=True, slots=True)
 class ExcludedFailure:
-    """A standard failure that cannot be run in a given ``AssessedPlace``.
+    """A failure scenario that an assessment normally runs, but that the chosen environment cannot run.
 
     Attributes:
-        shortens_list: Whether leaving the failure out prevents the verdict ``pass``. If False, the failure can only
-            ever be tested in a lab.
-        is_optional: Whether a fix can count as verified without this failure, because the failure affects more than
-            the assessed cluster.
+        shortens_list: Whether the assessment is incomplete without this failure, so that its verdict cannot be
+            ``pass``. It is False for a failure that can only ever be tested in a lab.
+        is_optional: Whether a fix can count as verified without running this failure. This is allowed for a failure
+            that would affect more than the assessed cluster.
     """
 
     failure: FailureMode
@@ -34,13 +34,13 @@ class ExcludedFailure:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRun:
-    """A request to an ``AssessedPlace`` to run one drill.
+    """A request to run one drill of an assessment in an environment other than a lab (an ``AssessedPlace``).
 
     Attributes:
         failure: The failure, as ``AssessedPlace.failures`` returned it.
         drill: The failure's drill, with the assessment's limits.
         spec: The assessed cluster, with ``settings`` applied.
-        settings: The remedy to try, or {} for the user's own configuration.
+        settings: The changed settings to try as a fix, or {} for the user's own configuration.
         model_s: The longest outage that the cluster's settings allow for one failover.
         folder: The directory below which the run is stored. It does not exist yet.
     """
@@ -81,11 +81,14 @@ class AssessedPlace(Protocol):
     overhead_s: float
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the cluster's standard failures in running order, each either adapted to this place or excluded."""
+        """Return the failure scenarios for the cluster, in the order in which to run them.
+
+        Each is adapted to this environment, or is an ``ExcludedFailure`` if it cannot run here.
+        """
         ...
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        """Return the risks that the failures from ``failures`` do not cover in this place."""
+        """Return the risks that remain untested after running every scenario that this environment supports."""
         ...
 
     def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
@@ -105,5 +108,5 @@ class AssessedPlace(Protocol):
         ...
 
     def completed(self, assessment: Assessment) -> Assessment:
-        """Return the assessment so far, extended with the details that only this place can provide."""
+        """Return the assessment so far, extended with the details that only this environment can provide."""
         ...

@@ -1,4 +1,4 @@
-"""Turns a failure into a drill for one cluster, with outage limits and an expected duration."""
+"""Turns an assessment's failure scenario into a drill for one cluster, with outage limits and an expected duration."""
 
 from __future__ import annotations
 
@@ -19,14 +19,15 @@ from outlast.systems._program_failures import ProgramFailure
 from outlast.systems.assessment import FailureMode
 
 _HELD_MAX: Final = 4.0
-"""A cap on the wait for recovery under a generous RTO, as a multiple of the outage that the timeouts allow.
+"""Limits how long a drill waits for recovery when the user's recovery time objective (RTO) is very long.
 
-A cluster that is still down by then is assumed to stay down until the fault is healed.
+The limit is this multiple of the outage that the cluster's timeouts predict. A cluster that is still down by then
+is assumed to stay down until the fault is healed.
 """
 _HELD_MAX_S: Final = 1200.0
-"""The lower bound, in seconds, on the cap from ``_HELD_MAX``.
+"""``_HELD_MAX`` does not cut the wait for recovery to fewer seconds than this.
 
-It is this high because Linux gives up on a TCP peer only after 16 minutes. The bound does not apply to a failure
+The value is this high because Linux gives up on a TCP peer only after 16 minutes. It does not apply to a failure
 that needs manual recovery by design.
 """
 _PAST_LIMIT_S: Final = 3.0
@@ -36,17 +37,18 @@ REJOIN_S: Final = 6.0
 
 @dataclass(frozen=True, slots=True)
 class Experiment:
-    """A failure that can be run on a cluster here.
+    """One failure scenario of an assessment, prepared as a drill for a particular cluster.
 
     Attributes:
-        drill: The failure's drill with the assessment's limits, so that ``outlast drill`` fails on each finding.
+        drill: The scenario's drill, with the assessment's limits as its checks. Running it with ``outlast drill``
+            therefore fails on the same problems that the assessment reports.
         model_s: The longest outage that the cluster's settings allow for one failover.
         outage_limit_s: The drill's limit on downtime.
-        allowance_s: The margin by which ``outage_limit_s`` is below the RTO. It allows for a fault that does not
-            happen at the worst moment of the manager's loop.
+        allowance_s: The margin by which ``outage_limit_s`` is below the user's recovery time objective. Downtime
+            depends on when in the cluster manager's polling loop a fault happens, and a run may miss the worst moment.
         _after_healing_s: The limit on the recovery time after healing, if the faults are healed at fixed times.
         _place: The environment in which the experiment runs, or None for a lab.
-        _program: The failure's details if the experiment tests the user's program, or else None.
+        _program: The scenario's program-specific details if it tests the user's own program, or else None.
     """
 
     failure: FailureMode
@@ -71,7 +73,10 @@ class Experiment:
 
     @property
     def _recovery_limit_s(self) -> float:
-        """The recovery limit to show to the user. It includes ``allowance_s``, and excludes the time until healing."""
+        """The limit on recovery time, as it is shown to the user.
+
+        The margin ``allowance_s`` is added back. If ``_after_healing_s`` is set, the limit counts from the healing.
+        """
         limit_s = self.outage_limit_s if self._after_healing_s is None else self._after_healing_s
         return round(limit_s + self.allowance_s, 1)
 
@@ -85,7 +90,7 @@ class Experiment:
 
     @property
     def faulty_s(self) -> float:
-        """The time from the first fault until the last fault is healed, unless the clients recover earlier."""
+        """The longest expected time from the first fault to the last healing. An early recovery can shorten it."""
         held_s = self.outage_limit_s + _PAST_LIMIT_S if self.drill.unaided else 0.0
         return max(held_s, _faulty_s(self.drill, self.model_s))
 
@@ -97,7 +102,7 @@ class Experiment:
             return max(drill.duration_s, self.model_s)
         if drill.until != "recovered":
             return drill.duration_s
-        # A cluster that keeps its primary is watched for as long as a failover may take.
+        # Even if the primary does not change, the drill runs for as long as a failover could take after the last step.
         watched_s = max(entry.at_s for entry in drill.timeline) + self.model_s
         return min(drill.duration_s, max(_last_heal_s(drill, self.model_s) + REJOIN_S, watched_s))
 
@@ -105,7 +110,10 @@ class Experiment:
 def experiment_of(
     failure: FailureMode, spec: ClusterSpec, rto_s: float | None, place: AssessedPlace | None = None
 ) -> Experiment:
-    """Return a failure's experiment. Raises ConfigError or UnavailableError if a lab is needed and cannot run it."""
+    """Prepare a failure scenario as an experiment for one cluster.
+
+    If ``place`` is None, it will run in a lab. ConfigError or UnavailableError is raised if a lab cannot run it.
+    """
     experiment = _with_limits(failure, spec, rto_s)
     if place is None:
         routed = with_route(spec, experiment.drill.route)
@@ -128,7 +136,8 @@ def _with_limits(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -
 def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return the same experiment on a cluster with other settings. Raises ConfigError or UnavailableError.
 
-    If the changed cluster lists the failure too, this is exactly what an assessment of that cluster would run.
+    If an assessment of the changed cluster would include a scenario of the same name, that scenario is used.
+    Otherwise, the times of the original scenario are scaled to the new timeouts.
     """
     twins = (failure for failure in failures_of(spec, first._place) if failure.drill.name == first.drill.name)
     return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s, first._place)
@@ -137,9 +146,11 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 def _retimed(first: Experiment, spec: ClusterSpec) -> FailureMode:
     """Return the failure with its times scaled to the timeouts of ``spec``.
 
-    A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having
-    tested anything. A fault that the cluster should tolerate keeps its length, because the remedy is precisely a
-    timeout longer than that fault.
+    Without scaling, a fault that outlasted the old timeout could end before a new, longer timeout expires. The drill
+    would then pass without having tested anything.
+
+    A fault that the cluster is meant to ride out is not scaled, because the fix for it is precisely a timeout that
+    is longer than the fault.
     """
     failure = first.failure
     if failure.tolerated:
@@ -171,7 +182,8 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
     """Return the experiment for a failure, with an outage limit that is derived from ``allowed_s``.
 
     Normally the faults stay active, and the cluster must recover despite them, even if it is configured to wait for
-    a repair. Only brief faults are healed at fixed times, and ``allowed_s`` then counts from the last healing.
+    a repair. The exception is a scenario whose faults are healed at fixed times (see ``_is_brief``). There,
+    ``allowed_s`` counts from the last healing.
     """
     drill, is_held = failure.drill, not _is_brief(failure)
     stated_s = float(drill.checks.get("outage_s") or 0.0)
@@ -205,7 +217,10 @@ def _faulty_s(drill: DrillSpec, model_s: float) -> float:
 
 
 def _longest_absence_s(drill: DrillSpec, model_s: float) -> float:
-    """Return for how long faults may keep the cluster down. It recovers between the steps of a sequential drill."""
+    """Return the longest time for which the drill's faults may keep the cluster down without a break.
+
+    In a sequential drill, the cluster recovers between the steps, so only the longest step counts.
+    """
     if not drill.sequential:
         return _faulty_s(drill, model_s)
     return max(_faulty_s(replace(drill, timeline=(entry,)), model_s) for entry in drill.timeline)

@@ -1,7 +1,8 @@
 """Executors, which perform a campaign's runs. The local executor starts a process for each run.
 
-A run is an ordinary ``outlast`` command, so anything that can start a program can be an executor. If the
-campaign is killed, the kernel signals its runs, which then remove their labs as they do on Ctrl-C.
+A campaign is a series of many runs. Each run is an ordinary ``outlast`` command, so anything that can start a
+program can be an executor. If the campaign is killed, the kernel signals its runs, which then remove their labs as
+they do on Ctrl-C.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ LAB_BYTES: Final = 1 << 30
 ROOMY_SHARE: Final = 0.7 * WANTED_SHARE_MAX
 """The CPU pressure below which there is room for more labs."""
 START_GAP_S: Final = 12.0
-"""The interval between starts, per core, when there are more labs than cores.
+"""When there are more labs than cores, their starts are this many seconds apart, divided by the number of cores.
 
 Labs that started together would all need the CPU at the same time, and then all be idle at the same time.
 """
@@ -65,7 +66,7 @@ class ReusesLabs(Protocol):
     """An executor that can keep labs between runs."""
 
     async def run_reusing_lab(self, words: Sequence[str]) -> RunEnd:
-        """Like ``Executor.run``, on the lab of an earlier run that passed if there is one."""
+        """Like ``Executor.run``, but reuse the lab of an earlier run that passed, if such a lab is available."""
         ...
 
 
@@ -73,9 +74,9 @@ class LocalExecutor:
     """Executes runs on this machine.
 
     Args:
-        places: The number of concurrent runs, or None to adapt it to the CPU pressure that each run measures.
-            Free memory limits how far it can grow.
-        stores: The parent directory of the runs' stores. Each run gets its own subdirectory.
+        places: The number of concurrent runs. With None, the number adapts to the CPU pressure that each run measures,
+            up to the number of labs that fit in free memory.
+        stores: The directory for the runs' results. Each run gets its own subdirectory.
         per_core: The initial number of runs per core if ``places`` is None.
     """
 
@@ -155,7 +156,7 @@ def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
     """Build a run's result from its exit code, stdout and stderr.
 
     Args:
-        folder: The directory that contains the run's store.
+        folder: The directory under which the run saved its results.
     """
     return RunEnd(code, _document(out, folder) or _crash(code, errors))
 

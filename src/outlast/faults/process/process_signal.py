@@ -59,7 +59,7 @@ class ProcessSignal(OnProcesses):
         self.lasts = number is signal.SIGSTOP
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Reject a process that a target does not have, and SIGTERM to a parent process alone."""
+        """Reject a process name that a target does not have, and SIGTERM to a parent alone, such as the postmaster."""
         process = str(params.get("process", SERVER))
         if self.number is signal.SIGTERM and (tree := _parents(cluster).get(process)):
             raise ConfigError(
@@ -150,7 +150,8 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
 def has_manager(cluster: Cluster, node: str) -> bool:
     """Return whether a host has a cluster manager.
 
-    A system lists the manager before the server in a host's processes.
+    Normally, a host with more than one process name has a manager, which is listed first. That does not hold for
+    a service, such as a proxy, that declares its own list of processes.
     """
     if isinstance(cluster, HasSealedHosts):
         return cluster.has_manager(node)

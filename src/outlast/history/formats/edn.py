@@ -1,4 +1,4 @@
-"""A parser for EDN, the notation of Clojure's histories.
+"""A parser for EDN, the Clojure data notation in which Jepsen writes its histories.
 
 Clojure values map to Python values as follows:
 
@@ -100,7 +100,10 @@ If a string's content starts with one of these characters, the parser keeps its 
 """
 
 DEPTH_MAX: Final = 100
-"""The maximum nesting depth, which protects the code that walks values recursively. Transactions need about five."""
+"""The maximum nesting depth. It keeps the code that walks parsed values from exceeding the recursion limit.
+
+A history of transactions needs only about five levels.
+"""
 
 
 def line_of(text: str, offset: int) -> int:

@@ -37,9 +37,9 @@ def encode_value(value: Any) -> tuple[int, str | None]:
 def encode_values(functions: Sequence[str], values: Sequence[Any]) -> list[tuple[int, str | None]]:
     """Encode the value of each operation, like ``encode_value``. O(size).
 
-    If the history stores sets as values, a set becomes ``{SET_KEY: [members]}``, so that it differs from a
-    vector. The exception is the result of reading a set or draining a queue. Such a result lists the collection's
-    contents, so it stays a list.
+    A set normally becomes a list. But if any operation writes a value that contains a set, sets must differ from
+    vectors, so each set becomes ``{SET_KEY: [members]}``. The exception is the result of reading a set object or
+    draining a queue. Such a result lists the collection's contents, so it stays a list.
 
     Args:
         functions: The function of each operation.

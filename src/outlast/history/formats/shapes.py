@@ -1,8 +1,11 @@
-"""Interprets skeletons, so that the fast path needs no grammar of its own.
+"""Speeds up the reading of a history by parsing similar records only once.
 
-The general reader parses each skeleton once, with a placeholder integer in each slot. The resulting event is
-a *shape*, and represents every record with that skeleton. A skeleton has no shape if its integers could
-affect more than their own positions. In a set, for example, they affect the order and the number of members.
+A *skeleton* is a record's text with its numbers taken out, and a *slot* is the position of one such number. Many
+records share a skeleton. The ordinary parser reads each skeleton once, with a placeholder in each slot, so the fast
+reader needs no grammar of its own. The resulting event is a *shape*: a template for every record with that skeleton.
+
+A skeleton has no shape if its integers could affect more than their own positions. In a set, for example, they
+affect the order and the number of members.
 """
 
 from __future__ import annotations
@@ -17,12 +20,12 @@ from outlast.history.formats.skeletons import FLOAT, NUMBER, RUN
 
 SLOTS_MAX: Final = 1000
 _PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))
-"""The prefix of every placeholder. It is random, so that no file contains it in any notation."""
+"""The leading digits of every placeholder. They are random, so that real data is not mistaken for a placeholder."""
 _BASE: Final = int(_PREFIX) * 10 * SLOTS_MAX
 """The base of the placeholder integers.
 
-A placeholder is this number plus its slot's index, plus ``SLOTS_MAX`` if the slot holds a list of integers (a
-run).
+The placeholder for the n-th number in a record is ``_BASE + n``, counting from 0. If it stands for a whole list of
+integers (a ``RUN``), ``SLOTS_MAX`` is added as well.
 """
 _FLOAT: Final = f"0.{_PREFIX}"
 """The placeholder for every float. The prefix is odd, so it has no trailing zero that ``repr`` would drop."""
@@ -45,7 +48,7 @@ def with_placeholders(skeleton: bytes) -> bytes:
 
 
 def slot_of(value: Any) -> int:
-    """Return the position (slot) of the extracted integer that a placeholder stands for, or -1 for any other value."""
+    """Return the index, among a record's numbers, of the integer that a placeholder stands for, or else -1."""
     return value - _BASE if type(value) is int and _BASE <= value < _BASE + SLOTS_MAX else -1
 
 

@@ -3,10 +3,10 @@
 Each queue has its own nftables table, which diverts packets to it. The queues that are started together,
 usually those of one fault, share a worker process.
 
-When a hook is removed, the kernel drops every queued packet in that network namespace (nfqnl_nf_hook_drop).
-No table may therefore be removed while any packet is queued on its host, and a queue is stopped in three
-steps. First the queue's table is emptied ("silenced"). Then the worker releases the queued packets. Finally,
-when the host's last queue has stopped, the tables are removed.
+Removing a table removes its netfilter hook, and the kernel then drops every queued packet in that network namespace
+(nfqnl_nf_hook_drop). No table may therefore be removed while any packet is queued on its host, and a queue is
+stopped in three steps. First the queue's table is emptied ("silenced"). Then the worker releases the queued packets.
+Finally, when the host's last queue has stopped, the tables are removed.
 """
 
 from __future__ import annotations
@@ -104,7 +104,8 @@ class Queues:
     """The packet queues of a lab's hosts.
 
     Args:
-        by_mac: Whether the hosts have the MAC addresses given by ``ruleset.hardware_address``.
+        by_mac: Whether the filter rules may identify a host by its MAC address. This requires the hosts to have the
+            addresses that ``ruleset.hardware_address`` returns.
     """
 
     def __init__(self, *, by_mac: bool = False) -> None:
@@ -191,9 +192,9 @@ class Queues:
             yield netlink
 
     def _close_used(self) -> None:
-        """Close the used netlink sockets, leaving the final close to a forked child.
+        """Close the netlink sockets in ``_used``. A forked child closes the last reference to each of them.
 
-        The final close blocks until the kernel has freed the removed objects, which takes 10 ms or more.
+        Closing the last reference blocks until the kernel has freed the removed objects, which takes 10 ms or more.
         """
         if self._used and os.fork() == 0:
             run_in_child(lambda: None, [netlink.socket.fileno() for netlink in self._used])

@@ -1,4 +1,4 @@
-"""Represents a machine of an attached cluster. Unlike a lab host, it has no lab agent to run programs."""
+"""Represents a machine of an attached cluster. It lacks the agent process through which Outlast controls lab hosts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.hosts.base import ProcessInfo, Program
 
 
 class OutsideHost(AgentHost):
-    """A host that has no lab agent. Its process, power and link operations raise HostError."""
+    """A machine of an attached cluster. Operations on its processes, power or network link raise HostError."""
 
     async def signal(
         self,

@@ -230,7 +230,10 @@ def _configured_directory(pid: int) -> str:
 
 
 def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
-    """Return the data directory of the backend that Outlast is connected to, or "" if it is not on this machine."""
+    """Return the data directory of the PostgreSQL backend ``pid``, or "" if that backend is not on this machine.
+
+    An unrelated local process could have the same pid, so the client port and system identifier must match too.
+    """
     try:
         if (f"({client_port})" if client_port else "[local]") not in _words(pid, "cmdline")[0]:
             return ""
@@ -294,9 +297,8 @@ def machine() -> dict[str, Any]:
     with contextlib.suppress(OSError):
         identity += Path("/etc/machine-id").read_bytes()
     init_ticks = 0
-    with contextlib.suppress(
-        OSError
-    ):  # a container may share the kernel's boot ID, so also use its init's start time
+    # A container restarts without changing the kernel's boot ID, so also use the start time of its init process.
+    with contextlib.suppress(OSError):
         init_ticks = int(_words(1, "stat")[0].rpartition(")")[2].split()[19])
     routes = (line.split() for line in Path("/proc/net/route").read_text().splitlines()[1:])
     gateways = {socket.inet_ntoa(struct.pack("=I", int(route[2], 16))) for route in routes}
@@ -394,8 +396,7 @@ def _signal(step: Step) -> None:
 def _netlink() -> socket.socket:
     """Return the netlink socket to the packet filter.
 
-    The socket stays open, because the kernel removes the nftables tables that a socket owns when it is
-    closed.
+    The socket is kept open, because closing it makes the kernel remove the nftables tables that the socket owns.
     """
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
 
@@ -551,8 +552,8 @@ def serve(silence_s: float, folders: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    # Serve in a child with its own session, because the transport may kill the process that it started when
-    # the connection is lost.
+    # Serve in a child process that has its own session. If the connection is lost, the program that launched the
+    # agent (such as sshd) may kill the original process, and the child must survive to undo the faults.
     if os.fork():
         if os.WIFSIGNALED(os.wait()[1]):
             UndoJournal(sys.argv[3:]).recover()

@@ -1,4 +1,4 @@
-"""Adds etcd's members to the targets of Prometheus and the exporter."""
+"""Adds etcd's members to the servers that Prometheus scrapes and that Outlast's metrics exporter samples."""
 
 from __future__ import annotations
 

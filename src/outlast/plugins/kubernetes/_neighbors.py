@@ -1,4 +1,7 @@
-"""Finds the other databases on a node. CloudNativePG and Zalando can move every primary off a cordoned node."""
+"""Finds the other databases on a Kubernetes node, which a fault on that node could disturb.
+
+For example, the CloudNativePG and Zalando operators can move every primary off a cordoned node.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The command that the janitor runs to lift a cordon.
+"""A script that uncordons a Kubernetes node. Outlast's cleanup process (the janitor) runs it if Outlast dies.
 
-It is a script because a single kubectl call cannot check who owns the cordon before lifting it.
+It is a script because a single kubectl call cannot check that Outlast set the cordon before lifting it.
 """
 
 from __future__ import annotations

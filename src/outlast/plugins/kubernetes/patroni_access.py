@@ -24,7 +24,10 @@ _OWN_KEY: Final = ("PATRONI_RESTAPI_KEYFILE", "SSL_RESTAPI_PRIVATE_KEY_FILE")
 
 @dataclass(frozen=True, slots=True)
 class PodApiSecrets:
-    """Implements ``ApiSecrets`` for pods. The user's own files in ``given`` take precedence over the pod's."""
+    """Reads the login and the TLS certificates for Patroni's REST API from a pod. It implements ``ApiSecrets``.
+
+    ``given`` holds the certificate files that the user supplied. They take precedence over the pod's files.
+    """
 
     kubectl: Kubectl
     container: str
@@ -32,7 +35,7 @@ class PodApiSecrets:
     given: ApiTls
 
     async def login(self) -> tuple[str, str] | None:
-        """Return the user and the password in the pods' variables."""
+        """Return the API's user and password from a pod's environment variables, or None if they are not set."""
         variables = (await self._variables())[1]
         for prefix in ("PATRONI_CTL", "PATRONI_RESTAPI"):
             user, password = (variables.text(f"{prefix}_{part}") for part in ("USERNAME", "PASSWORD"))
@@ -43,8 +46,8 @@ class PodApiSecrets:
     async def context(self) -> ssl.SSLContext:
         """Return a TLS context that trusts the pods' CA and presents the same client certificate as patronictl.
 
-        The host name is not verified, because the relay connects to the address that Kubernetes reports for the
-        pod.
+        The host name is not verified, because Outlast connects directly to the address that Kubernetes reports for
+        the pod.
         """
         try:
             pod, variables = await self._variables()
@@ -87,7 +90,11 @@ class PodApiSecrets:
 
 
 def _client_certificate(variables: Variables) -> tuple[tuple[str, ...], str]:
-    """Return the paths of a certificate and its key, and the key's password. No key is read unless it is needed."""
+    """Return the paths, in the pod, of a client certificate and its key, and the key's password.
+
+    patronictl's certificate is preferred. Otherwise, the API server's own certificate is used, but only if the API
+    verifies clients, so that its private key is not read needlessly.
+    """
     if certificate := variables.text("PATRONI_CTL_CERTFILE"):
         return (certificate, variables.text("PATRONI_CTL_KEYFILE")), variables.text(
             "PATRONI_CTL_KEYFILE_PASSWORD"

@@ -1,7 +1,7 @@
 """The faults that need only the Kubernetes API: deleting a pod, evicting a pod and draining a node.
 
-A fault counts as injected once the pod's server has stopped. The pod's controller replaces the pod, so only a
-cordon needs to be healed.
+A fault counts as injected once the pod's server has stopped. The pod's controller replaces the pod, so the only
+thing to heal is the cordon that a drain puts on a node.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _WAIT: Final = "how long to keep retrying while a PodDisruptionBudget blocks the
 
 
 class PodFault(KubernetesFault):
-    """Removes pods of an attached cluster in Kubernetes. The injection's details list them under ``pods``."""
+    """The base of faults that remove pods from an attached cluster. ``Injection.details["pods"]`` lists those pods."""
 
     lasts = False
     probe_s = 2.0
@@ -108,11 +108,15 @@ class PodFault(KubernetesFault):
         """Do nothing: whether the pod comes back is what the run tests."""
 
     def _hit(self, targets: Sequence[str], pods: Mapping[str, Pod]) -> Sequence[str]:
-        """Return the nodes whose pods the fault removes for these targets."""
+        """Return the database nodes whose pods the fault removes. By default, these are just the targets."""
         return targets
 
     async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:
-        """Move the relay off any node that the fault affects. A drill does this before clients use the relay."""
+        """Move the relay, the pod that forwards Outlast's connections, off any Kubernetes node that will be drained.
+
+        This does nothing by default. ``set_up`` calls it before the workload starts, so that the move does not
+        interrupt the clients.
+        """
 
     @abstractmethod
     async def _rehearse(
@@ -162,8 +166,8 @@ class PodEvict(PodFault):
     _cordons_first = False
     """Whether the node is cordoned before the eviction.
 
-    An operator reacts to a cordon with a switchover, after which the primary's PodDisruptionBudget no longer
-    covers the pod.
+    If so, a PodDisruptionBudget that blocks the dry run may not block the real eviction. A PostgreSQL operator
+    reacts to the cordon with a switchover, and the budget that protects the primary then no longer covers the pod.
     """
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -205,7 +209,7 @@ class NodeDrain(PodEvict):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Prepare the evictions, and generate a mark for each cordon."""
+        """Prepare the evictions, and generate a unique mark that identifies each cordon as this injection's."""
         injection = await super().prepare(cluster, targets, params, rng)
         marks: JSON = {machine: cordon.new_mark() for machine in _machines(_victims(injection))}
         return replace(injection, details={**injection.details, "cordons": marks})
@@ -218,7 +222,7 @@ class NodeDrain(PodEvict):
         return replace(effect, words=f"{', '.join(_cordons(injection))} is cordoned; {effect.words}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report the fault as leaked if something else has uncordoned a node."""
+        """Report that the fault ended prematurely (``LEAKED``) if something else has uncordoned one of its nodes."""
         for machine in _cordons(injection):
             if not await cordon.is_cordoned(in_kubernetes(cluster).kubectl, machine):
                 return End(Ending.LEAKED, f"the node {machine} is not cordoned")
@@ -262,7 +266,7 @@ class NodeDrain(PodEvict):
 
 
 def as_registered(kind: Fault, _cluster: KubernetesCluster) -> Fault:
-    """Return the registry's fault itself, for ``fault_table``: these faults have no other implementation."""
+    """Return ``kind`` unchanged. This is the Kubernetes adapter for faults that are already written for Kubernetes."""
     return kind
 
 

@@ -22,9 +22,10 @@ BY_RESOURCE: Final[dict[str, type[ResourceManager]]] = {
 
 
 def primary_manager(cluster: KubernetesCluster) -> PrimaryManager | None:
-    """Return a client for the cluster's manager, or else for its operator, or None if it has neither.
+    """Return a client that can request a switchover, or None if the cluster offers no way to do so.
 
-    The manager's API is reached through the relay.
+    If the cluster has a manager such as Patroni, the client calls its API through Outlast's relay pod. Otherwise,
+    the client uses the operator's custom resource.
     """
     section, attached = cluster.section, cluster.attached
     if attached.attachment is not None:

@@ -40,7 +40,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     """Return the cluster's containers and configuration files.
 
     Args:
-        roles: Maps further database roles to the variables that hold their passwords.
+        roles: Maps each additional database role to the environment variable that holds its password.
     """
     passwords, data = {**PASSWORDS, **roles}, Path(DATA)
     of_monitor = {role: passwords[role] for role in (*SUPERUSER_PASSWORD, settings.MONITOR_USER)}
@@ -79,7 +79,7 @@ def _settings_script(spec: ClusterSpec) -> str:
     commands = [f"pg_autoctl config set {key} {value}" for key, value in keeper.time_out_words(spec)]
     if commands:
         commands.append("pg_autoctl reload")
-    # the monitor raises number-sync-standbys to 1 when a third quorum member registers
+    # The monitor raises number-sync-standbys to 1 when a third quorum member registers, so set the wanted value.
     if len(settings.voters(spec)) > 2:
         commands.append(
             f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(spec)}"

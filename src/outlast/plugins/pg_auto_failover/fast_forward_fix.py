@@ -7,7 +7,7 @@ Without it, promotion after ``fast_forward`` fails on PostgreSQL 13 and newer, f
 - pg_autoctl removes ``standby.signal`` before it promotes. Even without the target, the server then exits
   with "could not remove file standby.signal".
 
-pg_autoctl restarts the server, which then accepts writes on the old primary's timeline.
+After either exit, pg_autoctl restarts the server, which then accepts writes on the old primary's timeline.
 
 The workaround wraps two programs that pg_autoctl calls. The ``postgres`` wrapper clears the target with
 ``-c``, which overrides the configuration file. The ``pg_ctl`` wrapper restores the signal file before it

@@ -34,7 +34,7 @@ KEEPER_DEFAULTS: Final[Mapping[str, int]] = {
     "postgresql_restart_failure_timeout": 20,
     "postgresql_restart_failure_max_retries": 3,
 }
-"""The keepers' defaults. Durations are in seconds."""
+"""The defaults of the keeper, the pg_autoctl process on each node. Durations are in seconds."""
 
 PG_AUTO_FAILOVER: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pg_auto_failover",

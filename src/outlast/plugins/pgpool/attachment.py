@@ -13,7 +13,7 @@ def attached_nodes(balancers: Iterable[Host], numbers: Mapping[str, int]) -> dic
     """Return whether each node is attached, according to the newest status file. Return {} if there is none.
 
     Args:
-        balancers: The balancers' hosts.
+        balancers: The hosts that run Pgpool-II. Each has its own status file.
         numbers: The nodes' backend numbers, by name.
     """
     files = []

@@ -16,7 +16,7 @@ PGPOOL: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
 
 
 def delegate_ip(spec: ClusterSpec) -> str | None:
-    """Return the virtual IP that the watchdog leader holds, or None if there are fewer than two balancers."""
+    """Return the virtual IP that the leading Pgpool-II instance holds, or None with fewer than two instances."""
     if sum(service.kind == "pgpool" for service in spec.services) < 2:
         return None
     given = PGPOOL.of(spec).get("delegate_ip", PGPOOL.of(spec).get("delegate_IP"))

@@ -20,7 +20,11 @@ from outlast.sdk import ClusterSpec, FailureMode, FindingKind, Remedy, UntestedI
 
 
 def replication_mode(spec: ClusterSpec) -> pg.ReplicationMode:
-    """Return the effective mode. It is always strict, because repmgr never changes ``synchronous_standby_names``."""
+    """Return the cluster's effective replication mode.
+
+    The mode is always strict: commits never fall back to asynchronous when standbys are lost, because repmgr never
+    changes ``synchronous_standby_names``.
+    """
     mode = replace(pg.stated_mode(spec), is_strict=True)
     with suppress(ValueError):
         if names := pg.parse_standby_names(mode.parameters.get("synchronous_standby_names", "")):
@@ -40,8 +44,8 @@ class RepmgrFailures(pg.FailureCatalog):
     def _supports(self, name: str) -> bool:
         """Return whether the named failure is tested on repmgr.
 
-        Sequences of node losses are not added, because the simulated operator, not repmgr, would decide which
-        node starts as the primary.
+        Scenarios in which several nodes fail one after another are not added. In those, Outlast's stand-in for a
+        human operator would decide which node starts as the primary, so they would not test repmgr.
         """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
@@ -72,7 +76,7 @@ class RepmgrFailures(pg.FailureCatalog):
             yield replace(failure, origin="weakness", needs_manual_recovery=self.blocked_commits())
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield the untested items, starting with those that depend on your service manager."""
+        """Yield the risks that the assessment does not test, starting with those that depend on systemd or the like."""
         if not settings.rejoin_delay_s(self.spec):
             yield UntestedItem(
                 "A former primary starts PostgreSQL automatically at boot",
@@ -88,8 +92,8 @@ class RepmgrFailures(pg.FailureCatalog):
     def power_off(self) -> FailureMode:
         """Return the failure in which the primary loses power.
 
-        If ``rejoin_delay`` is set, the old primary boots as a primary again, so the drill pins clients to it
-        to detect a split brain.
+        If ``rejoin_delay`` is set, the old primary boots as a primary again. The drill then keeps some clients
+        connected directly to that node, to detect a split brain.
         """
         if not (delay_s := settings.rejoin_delay_s(self.spec)):
             return super().power_off()
@@ -146,7 +150,11 @@ class RepmgrRemedies(pg.RemedyCatalog):
             )
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield the remedies for an unnecessary failover: consensus, a witness, the standard ones, and more retries."""
+        """Yield the remedies for an unnecessary failover.
+
+        In order, they are ``primary_visibility_consensus``, a witness node, the remedies common to all systems, and
+        more ``reconnect_attempts``.
+        """
         yield from self._no_lone_promotion()
         yield from super().for_needless_failover()
         _, attempts, pause_s = settings.timing(self.spec).values()
@@ -171,7 +179,8 @@ class RepmgrRemedies(pg.RemedyCatalog):
         has_one_standby = self.mode.standbys == 1
         if has_one_standby and not settings.witnesses(self.spec):
             return
-        # fencing cannot help: a primary that starts without standbys never sees one disconnect
+        # This fencing cannot help after a restart of all nodes: a primary that starts without standbys never sees
+        # one disconnect.
         if self.hits("stop_all_start_all"):
             return
         _, attempts, pause_s = settings.timing(self.spec).values()
@@ -232,7 +241,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return pg.text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
 
     def _enough_attempts(self) -> dict[str, int]:
-        """Return a higher ``reconnect_attempts`` setting if visibility consensus needs it, or else {}.
+        """Return a higher ``reconnect_attempts`` setting if ``primary_visibility_consensus`` needs it, or else {}.
 
         With too few attempts, the consensus check cancels the failover of a crashed primary.
         """
@@ -241,7 +250,10 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return {"repmgr.reconnect_attempts": needed} if attempts < needed else {}
 
     def _no_lone_promotion(self) -> Iterator[Remedy]:
-        """Yield the remedies that let a standby learn that its primary is alive: consensus and a witness."""
+        """Yield the remedies that let a cut-off standby learn that its primary is alive.
+
+        They are ``primary_visibility_consensus`` and a repmgr witness node.
+        """
         consensus = {"repmgr.primary_visibility_consensus": True, **self._enough_attempts()}
         is_link_cut = any(entry.params.get("kind") == "replication-only" for entry in self.faults())
         has_other_to_ask = len(self.spec.nodes) + len(settings.witnesses(self.spec)) > 2

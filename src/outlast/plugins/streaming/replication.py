@@ -1,8 +1,9 @@
-"""Status and operations for servers that stream from the primary named in the leadership record.
+"""Status and operations for clusters in which Outlast itself keeps track of the primary.
+
+A file called the leadership record names the primary and its synchronous standbys (see ``leadership.py``).
+Starting a node, or changing its role, is done under the leadership lock and according to that record.
 
 Plain streaming replication and Pgpool-II share this code. They differ in what triggers a change of primary.
-An operation that starts a server or changes its role holds the leadership lock and follows the leadership
-record (see ``leadership.py``).
 """
 
 from __future__ import annotations
@@ -43,7 +44,9 @@ _DROP_SLOT: Final = (
 
 
 class ReplicationCluster(OperableServers):
-    """The base of clusters whose primary is named in a leadership record. Subclasses add failover and switchover.
+    """The base class of clusters whose primary is named in a file, the leadership record.
+
+    Subclasses add failover and switchover.
 
     Args:
         folders: The directories that each hold a copy of the leadership record.
@@ -76,16 +79,16 @@ class ReplicationCluster(OperableServers):
         return ClusterView(not missing, primary, tuple(nodes), missing)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return the paths of a node's PostgreSQL log and of the operator's log, by name."""
+        """Return by name the paths of a node's PostgreSQL log and of the lab's log of administrative actions."""
         return {"postgresql": server.log_file(self.lab.hosts[node].folder), "operator": self.lab.folder / LOG}
 
     def say(self, message: str) -> None:
-        """Append a timestamped message to the operator's log."""
+        """Append a timestamped message to operator.log, the lab's log of administrative actions."""
         with (self.lab.folder / LOG).open("a") as file:
             file.write(f"{timestamp()} {message}\n")
 
     async def obstacles(self) -> Mapping[str, str]:
-        """Return the standbys that the operator would not promote, each mapped to the reason."""
+        """Return the standbys that are not candidates for a failover, each mapped to the reason."""
         view = await self.view()
         reasons = {}
         for node in view.nodes:
@@ -114,15 +117,16 @@ class ReplicationCluster(OperableServers):
                 await server.start(START_TIMEOUT_S)
 
     async def start_node(self, node: str) -> None:
-        """Start a node's server in the role that the leadership record gives it."""
+        """Start a node's server: as the primary if it is the recorded primary, and otherwise as a standby."""
         async with self.leadership.held():
             await self.bring_back(node)
 
     async def bring_back(self, node: str) -> None:
-        """Start a node as ``resume`` does, but respect the drill's restrictions on operator actions.
+        """Start a node in its recorded role, as ``resume`` does, unless the drill forbids the repairs that this needs.
 
-        Anything beyond starting the server counts as the operator action ``rejoin``. If the drill disables
-        that action, the server starts with its files unchanged, even if that makes it a second primary.
+        Outlast stands in for a human operator here. Making a node follow the current primary counts as the operator
+        action ``rejoin``, which a drill can disable. The server is then started with its files unchanged, even if
+        that makes it a second primary.
         """
         primary, server = self.leadership.read().primary, self.server_config(node).server
         if node == primary or maintenance.is_out(server.host):
@@ -156,12 +160,13 @@ class ReplicationCluster(OperableServers):
             await server.stop(standby_server.STOP_TIMEOUT_S)
 
     async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
-        """Start a node in the role that the leadership record gives it, unless the node is in maintenance.
+        """Start a node as the primary if it is the recorded primary, or else as a standby. Skip it if in maintenance.
 
         The caller must hold the leadership lock.
 
         Args:
-            say: Receives the steps of a rejoin. By default, they go to the operator's log.
+            say: Called with a description of each step taken to make the node follow the primary. By default, the
+                descriptions go to operator.log.
         """
         if maintenance.is_out(self.lab.hosts[node]):
             return
@@ -173,7 +178,7 @@ class ReplicationCluster(OperableServers):
                 self.say(f"started {node} as the primary (term {record.term})")
                 await standby_server.configure(self.server_config(node, record.waits_for), None)
                 await config.server.start(START_TIMEOUT_S)
-            # finish a failover that was interrupted after the record was written
+            # The recorded primary is still a standby if a failover was interrupted before the promotion.
             if config.server.is_standby:
                 await config.server.promote(START_TIMEOUT_S)
             return
@@ -197,7 +202,8 @@ class ReplicationCluster(OperableServers):
     async def set_waits_for(self, wanted: Sequence[str]) -> None:
         """Set the primary's synchronous standbys to ``wanted``. The caller must hold the leadership lock.
 
-        The leadership record must always include every standby that the primary waits for. A standby is
+        The leadership record is the file that names the primary and its synchronous standbys.
+        It must always include every standby that the primary waits for. A standby is
         therefore added to the record before it is added to ``synchronous_standby_names``, and is removed from
         the record only after it is removed from that setting.
 

@@ -88,8 +88,8 @@ def check_types(deployment: Deployment) -> Iterator[Problem]:
 def check_parameter_types(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report PostgreSQL parameters that are not quoted as strings.
 
-    Crunchy is skipped, because its resource accepts any type. kubectl reads a bare on or off as a boolean, but
-    Kustomize quotes them, so booleans are not reported if there is an overlay.
+    Crunchy's operator is skipped, because its resource accepts any type. kubectl reads an unquoted on or off as a
+    boolean, but Kustomize quotes these words. Booleans are therefore not reported if there is a Kustomize overlay.
     """
     if isinstance(cluster, CrunchyCluster):
         return

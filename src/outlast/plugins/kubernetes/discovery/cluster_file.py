@@ -1,4 +1,4 @@
-"""Builds a cluster file from what was discovered, and merges it with the file from an earlier attach."""
+"""Discovers a cluster in Kubernetes and builds its cluster file, merging in any file from an earlier attach."""
 
 from __future__ import annotations
 
@@ -47,7 +47,8 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
     source = parse_source(request.url, request.options)
     name = request.name or as_name(source.cluster)
     earlier = request.earlier(name)
-    # The earlier selector defines which pods a cluster name refers to, so it is reused only for the same name.
+    # The label selector from an earlier attach defines which pods belong to that cluster. Reuse it only if the URL
+    # names the same cluster.
     if (
         isinstance(earlier, KubernetesSpec)
         and earlier.name == source.cluster
@@ -99,7 +100,11 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
 async def _examine(
     kubectl: Kubectl, group: PodGroup, options: Mapping[str, str]
 ) -> tuple[Layout, DatabaseLogin, dict[str, Any]]:
-    """Return a cluster's layout, its login, and the keys of the ``kubernetes`` section that depend on them."""
+    """Inspect a cluster's pods.
+
+    Return how PostgreSQL is set up in them (port, labels and cluster manager), the database login to use, and the
+    resulting settings for the ``kubernetes`` section of the cluster file.
+    """
     container = _container(group, options.get("container"))
     layout = await group.kind.layout(kubectl, group, container, options.get("user", ""))
     selector = options.get("selector") or ",".join(f"{key}={value}" for key, value in layout.selector.items())
@@ -172,7 +177,10 @@ def _require_same(earlier: KubernetesSpec, server: str, namespace: str, group: P
 
 
 def _earlier_options(earlier: KubernetesSpec, stated: Mapping[str, str]) -> dict[str, str]:
-    """Convert the earlier file's settings to options. A new ``user`` or ``secret`` discards the earlier login."""
+    """Return the settings of the cluster file from an earlier attach, as command-line options.
+
+    The earlier login is left out if ``stated``, the options given this time, includes ``user`` or ``secret``.
+    """
     section = earlier.kubernetes
     options = {
         "container": section.container,

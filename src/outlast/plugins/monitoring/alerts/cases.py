@@ -1,7 +1,7 @@
-"""The cases of the alerts drill. Each injects the cause of some alerts into a running cluster.
+"""The test cases of the alerts drill, which checks that Prometheus alerts fire when they should.
 
-A cause is a sequence of faults. A case's ``expected`` alerts must fire. Its ``allowed`` alerts may fire too,
-because the cause also makes their conditions true.
+Each case causes a failure in a running cluster by injecting a sequence of faults. The case's ``expected`` alerts
+must fire. Its ``allowed`` alerts may fire too, because the failure also makes their conditions true.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class AlertStage:
 
 
 Cause = Callable[[AlertStage], Awaitable[int]]
-"""A function that injects an alert's cause. It returns the monotonic time (ns) from which delays are measured."""
+"""A function that injects a failure, and returns the monotonic time (ns) from which the alerts' delays count."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,7 +182,8 @@ async def _leaders_fall(stage: AlertStage) -> int:
             await _leader(cluster, leader)
         await stage.heal()
         await _leader(cluster, "")
-        await asyncio.sleep(1.5)  # wait so that the exporter, which samples once a second, sees each term
+        # The metrics exporter samples once a second. Wait, so that it sees every change of leader.
+        await asyncio.sleep(1.5)
     return at_ns
 
 

@@ -27,8 +27,8 @@ CONFIG_FILE: Final = "grafana.ini"
 ADMIN: Final = "grafana-admin"
 """The login of Grafana's administrator.
 
-It is not ``admin``, because its password is stored with those of the lab's database users, and a database
-user may have that name.
+The login is not ``admin``, because the lab stores this password and the passwords of its database users by user
+name, and a database user may be called ``admin``.
 """
 
 _PACKAGE_HOME: Final = Path("/usr/share/grafana")

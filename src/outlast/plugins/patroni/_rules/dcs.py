@@ -1,4 +1,4 @@
-"""Rules for how the nodes reach their DCS, and for whether it survives the loss of a host."""
+"""Rules for how Patroni reaches its DCS (such as etcd), and for whether the DCS survives the loss of a host."""
 
 from __future__ import annotations
 
@@ -60,9 +60,9 @@ def _voter_lists(deployment: Deployment) -> list[VoterList]:
 
 
 def _weak_quorums(deployment: Deployment) -> Iterator[tuple[Problem, bool]]:
-    """Yield a problem for each voter list that loses its quorum when a single host fails.
+    """Yield a problem wherever the configured DCS members would lose their quorum if a single host failed.
 
-    Each problem is paired with whether such a host is also a database node.
+    Each problem is paired with True if one of those critical hosts also runs a database node.
     """
     named = _remote_hosts(deployment)
     lists = _voter_lists(deployment)
@@ -173,7 +173,7 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
 def check_several_endpoints(deployment: Deployment) -> Iterator[Problem]:
     """Report a node that lists only one of several DCS members.
 
-    The quorum rules report a DCS that has only one member.
+    A DCS that has only one member is not reported here, because the rules about its quorum cover it.
     """
     members = max(
         [len(_remote_hosts(deployment)), *(len(voters.hosts) for voters in _voter_lists(deployment))]

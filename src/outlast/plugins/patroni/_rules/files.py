@@ -28,7 +28,7 @@ _PROGRAMS: Final = ("pg_ctl", "initdb", "postmaster", "psql", "pg_config", "pg_b
 
 
 def _sources(deployment: Deployment) -> Iterator[tuple[Source, str]]:
-    """Yield each of the user's files with its format."""
+    """Yield the user's Patroni files and any saved dynamic configuration, each with the name of its format."""
     for service in deployment.configured("patroni"):
         yield from ((source, "patroni") for source in service.config_sources())
     if live := deployment.stack.live_settings:
@@ -83,8 +83,9 @@ def check_repeated_keys(deployment: Deployment) -> Iterator[Problem]:
 def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
     """Report a missing setting that has no default.
 
-    An environment variable may supply the setting. The finding is therefore certain only for a ``postgresql``
-    key, and only if at least two other nodes exist and all have every required key.
+    An environment variable may supply the setting, so the finding is normally marked as uncertain. It is certain
+    only if the missing key is in the ``postgresql`` section, there are at least two other nodes, and each of them
+    has every key in ``_REQUIRED``.
     """
     configs = deployment.patroni.configs
     complete = [local for local in configs if all(local.settings[key] for key in _REQUIRED)]
@@ -138,9 +139,9 @@ def check_bin_dir(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_variables(deployment: Deployment) -> Iterator[Problem]:
-    """Report a file whose settings PATRONI_* variables may override.
+    """Report a file if PATRONI_* environment variables may override some of its settings.
 
-    Unless the files are grouped by host, it is unknown which node has which variable.
+    Unless the user's files are grouped by host, Outlast cannot tell on which node a variable is set.
     """
     for local in deployment.patroni.configs:
         if not all(setting.is_certain for setting in local.stated.entries.values()):
@@ -148,7 +149,10 @@ def check_variables(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _ignored(deployment: Deployment) -> Iterator[IgnoredSetting]:
-    """Yield the settings that a node's Patroni release ignores, unless their older name is also set."""
+    """Yield the settings that a node's Patroni release ignores.
+
+    A renamed setting is left out if the configuration also sets it under its old name.
+    """
     cluster = deployment.patroni
     dynamic = [(config.settings, config.ignored) for config in cluster.reviewed_dynamics]
     local = [(config.settings, config.ignored) for config in cluster.configs]

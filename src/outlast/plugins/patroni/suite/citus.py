@@ -73,7 +73,10 @@ async def _is_registered(script: PatroniScript, primary: str, *standbys: str, kn
 
 
 async def _group_is(script: PatroniScript, primary: str, standby: str, *, known_to: str) -> None:
-    """Wait until ``standby`` is the synchronous standby of ``primary``, and ``known_to`` has registered both."""
+    """Wait until ``standby`` is the synchronous standby of ``primary``.
+
+    Then wait until pg_dist_node on the node ``known_to`` lists both.
+    """
     cluster = script.cluster
 
     async def synchronous() -> object:
@@ -164,7 +167,8 @@ async def _citus_lost_worker(script: PatroniScript) -> None:
 _WITH_CITUS: Final = ("sync=on", "postgresql.parameters.shared_preload_libraries=citus")
 """The settings of the Citus checks.
 
-Because citus is preloaded, Outlast rejects a PostgreSQL build that lacks it before creating a lab.
+They preload the citus library so that, if the PostgreSQL build lacks Citus, Outlast reports this before it creates
+a lab.
 """
 
 CHECKS: Final = (

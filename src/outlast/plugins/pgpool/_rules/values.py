@@ -66,8 +66,8 @@ INVALID_VALUE: Final = ReviewRule(
 def check_integers(deployment: Deployment) -> Iterator[Problem]:
     """Report an integer setting with an invalid value.
 
-    Releases before 4.2 ignore text after the digits. The finding can therefore be uncertain if the file lacks
-    ``backend_clustering_mode``, which 4.2 introduced.
+    Releases before 4.2 ignore text after the digits. A file without ``backend_clustering_mode``, which 4.2
+    introduced, may be meant for such a release, so the finding for a malformed number is then marked as uncertain.
     """
     for pgpool, at in _literal_lines(deployment):
         integer = integer_of(at.key)
@@ -130,7 +130,8 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
 def check_switches(deployment: Deployment) -> Iterator[Problem]:
     """Report a boolean setting that is neither on nor off.
 
-    Pgpool-II starts anyway, so a line that a later line overrides is not reported.
+    Such a value does not stop Pgpool-II from starting. It is therefore harmless, and is not reported, if a later line
+    overrides it.
     """
     for pgpool, at in _literal_lines(deployment):
         if at.key in SWITCHES and as_boolean(at.text) is None and _counts(pgpool, at):

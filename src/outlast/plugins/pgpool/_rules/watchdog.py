@@ -209,7 +209,8 @@ def check_heartbeats(deployment: Deployment) -> Iterator[Problem]:
 def check_members_agree(deployment: Deployment) -> Iterator[Problem]:
     """Report watchdog members whose backends, virtual IP or ``wd_authkey`` differ.
 
-    Different backend hosts are certain only as IP addresses, because two names may refer to one host.
+    A difference in backend hosts is marked as uncertain unless all of them are IP addresses, because two different
+    names may refer to the same host.
     """
     members = _members(deployment)
     for number in sorted({backend.number for pgpool in members for backend in pgpool.backends}):

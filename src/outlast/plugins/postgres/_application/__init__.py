@@ -1,7 +1,9 @@
-"""Runs a user's application unmodified, and measures it on the servers.
+"""Runs a user's application unmodified, and observes its commits from the PostgreSQL servers' side.
+
+The modules form two pipelines:
 
     settings ─▶ environment ─▶ worker                      run the program on the clients' host
     sampling ─▶ wal_copy ─▶ commits ─▶ checks              find its commits, and which of them were lost
 
-``session`` ties both together. The method is described in docs/concepts/verdicts.md.
+``session`` ties the two together. The method is described in docs/concepts/verdicts.md.
 """

@@ -1,7 +1,7 @@
 """Decides for each of a program's commits whether it was acknowledged, when, and whether it survived.
 
-A discarded commit counts as lost only if it was certainly acknowledged, and as harmless only if it was certainly not
-acknowledged. All other discarded commits are uncertain.
+A commit is "discarded" if it is missing from the final primary's WAL. It counts as lost only if it was certainly
+acknowledged, and as harmless only if it was certainly not acknowledged. All other discarded commits are uncertain.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ from outlast.plugins.postgres._application.wal_copy import WalDirectory
 _REPLY_NS: Final = 20_000_000
 """The time that a server is assumed to need to send its reply after a commit becomes visible."""
 _SHUTDOWN_NS: Final = 250_000_000
-"""A standby wait that ends within this time before the sampler is disconnected is attributed to a server shutdown."""
+"""The time window for recognizing that a server shutdown interrupted a commit's wait for a synchronous standby.
+
+A shutdown is assumed if the wait ended less than this long before Outlast's sampling connection was lost.
+"""
 _UNFLUSHED_NS: Final = 30_000_000_000
 """The longest time that an asynchronous commit can stay unflushed: three times the maximum wal_writer_delay."""
 _BYPASSES_MIN: Final = 3
@@ -39,7 +42,9 @@ class Ack(Enum):
 
 
 class Transaction(NamedTuple):
-    """A commit of the program or of the connection probe, or a discarded PREPARE TRANSACTION. Times are monotonic.
+    """A commit found in the WAL, made by the user's program or by Outlast's own test connections.
+
+    It can also stand for a PREPARE TRANSACTION that did not survive. Times are from the monotonic clock.
 
     Attributes:
         prepare: The PREPARE TRANSACTION record of a two-phase commit, or None.
@@ -63,8 +68,8 @@ class _Sighting(NamedTuple):
     Attributes:
         sample: The index of the first sample in which the commit is visible, or of the last sample before the server
             stopped answering.
-        seen_ns: When the commit was first seen: the time of that sample if it is visible, or else the time at which
-            it was copied from the WAL.
+        seen_ns: The time of the first sample in which the commit is visible. If there is no such sample, the time at
+            which Outlast copied the commit's WAL record.
         has_waited: Whether the commit was seen waiting for a standby.
     """
 
@@ -79,7 +84,9 @@ class _Sighting(NamedTuple):
 
 
 def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
-    """Return the position up to which a term's WAL is part of the final primary's history.
+    """Return the LSN up to which the WAL of ``term`` survived, that is, is also in the final primary's WAL.
+
+    A term is one server's time as the primary of one timeline.
 
     The WAL bytes are compared as well as the timelines, because two servers can share a timeline number, and a power
     loss can drop WAL without starting a new timeline.
@@ -92,7 +99,7 @@ def surviving_end(term: Term, final: FinalRead, survivor: WalDirectory) -> int:
 
 
 def without_recommitted(transactions: Sequence[Transaction]) -> list[Transaction]:
-    """Leave out each discarded COMMIT PREPARED whose transaction was committed again on the surviving primary."""
+    """Leave out each lost COMMIT PREPARED whose transaction was committed again on the surviving primary."""
     committed = {transaction.prepare for transaction in transactions if transaction.survived} - {None}
     return [
         transaction
@@ -106,7 +113,7 @@ class TermCommits:
 
     Args:
         term: The term, which must have at least one sample.
-        written: Returns the author and the tables of a commit, given its changes.
+        written: Given a commit's changes, returns who made it (such as the user's program) and which tables it wrote.
         faults: The faults of the run.
         prepared: The PREPARE TRANSACTION records by transaction ID. Pass the same dictionary for every term, and
             process the terms in order.
@@ -156,15 +163,16 @@ class TermCommits:
 
     @property
     def may_lack_commits(self) -> bool:
-        """Whether acknowledged commits may be missing from the end of the WAL copy."""
+        """Whether acknowledged commits may be missing from the end of Outlast's copy of this primary's WAL."""
         if self._term.wal.end < self._samples[max(0, len(self._samples) - 3)].flushed:
             return True
         return not self._term.is_complete and not (self._always_waits and self._samples[-1].is_sync)
 
     def transactions(self, surviving_lsn: int) -> Iterator[Transaction]:
-        """Yield the term's commits. A commit counts as having survived if it ends at or before ``surviving_lsn``.
+        """Yield the commits made on this primary. A commit survived if it ends at or before ``surviving_lsn``.
 
-        PREPARE TRANSACTION promises that the transaction can be committed, so a discarded PREPARE counts as a commit.
+        A pending PREPARE TRANSACTION that did not survive is yielded too, as if it were a commit that did not survive.
+        The server had promised that the transaction could be committed, so losing it is as bad as losing a commit.
         """
         node, timeline = self._term.node, self._term.wal.timeline
         for seen in (*self._seen, *(seen for seen in self._in_doubt if seen.commit.lsn > surviving_lsn)):
@@ -243,7 +251,10 @@ class TermCommits:
         return all(sample.is_sync for sample in around) and seen.commit.lsn > self._received[seen.sample]
 
     def _ack_of_either_phase(self, seen: _Sighting, surviving_lsn: int) -> Ack:
-        """Return whether the program got an acknowledgement for a discarded commit or for its discarded PREPARE."""
+        """Return whether the program got an acknowledgement for a commit that did not survive.
+
+        If it is a two-phase commit whose PREPARE did not survive either, an acknowledgement of the PREPARE counts too.
+        """
         acks, prepare = {self._ack_of_discarded(seen)}, seen.commit.prepare
         if prepare and prepare.lsn > max(surviving_lsn, self._term.wal.start):
             acks.add(self._ack_of_discarded(self._observe(prepare, seen.written, is_prepare=True)))
@@ -255,8 +266,8 @@ class TermCommits:
             if not seen.is_visible:
                 return Ack.UNCERTAIN if seen.commit.lsn <= self._term.replicated else Ack.NO
             if self._is_unconfirmed(seen):
-                # A cancelled standby wait reports success with a warning. A wait that a shutdown terminates reports
-                # no success.
+                # The wait for a standby was cut short. If it was cancelled, the client got a success with a warning.
+                # If a shutdown ended it, the client got no success.
                 is_shutdown = self._last_of[sample.connection].at_ns - sample.at_ns < _SHUTDOWN_NS
                 return Ack.NO if is_shutdown and seen.has_waited else Ack.UNCERTAIN
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
@@ -284,7 +295,8 @@ class TermCommits:
     def _had_clients_during(self, fault: FaultRecord) -> bool:
         """Return whether replies reached the clients' host during a fault.
 
-        The proof is either a commit by the connection probe, or more commits than the program had connections.
+        One proof is a commit by Outlast's own test connections during the fault. The other is more commits during
+        the fault than the program had connections: some connection must have got a reply and then committed again.
         """
         start_ns, end_ns = fault.at_ns + _REPLY_NS, fault.healing_ns or NEVER
         authors = [commit.written.author for commit in self._seen if start_ns < commit.began_ns < end_ns]

@@ -174,7 +174,7 @@ class ProgramSettings:
     def read(
         cls, workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]
     ) -> ProgramSettings:
-        """Return a drill's settings. Raises ConfigError."""
+        """Parse and validate the parameters that a drill gives for this workload. Raises ConfigError."""
         settings = cls(**parse_all(workload, parameters, given))
         stated = {"stored_ids": settings.stored_ids} if "stored_ids" in given else {}
         for name, query in (stated | settings.queries).items():

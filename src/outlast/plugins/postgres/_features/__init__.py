@@ -1,1 +1,4 @@
-"""Probes for the ``still_works`` check: synchronous replication, WAL archiving, logical slots and read ports."""
+"""Tests, for the ``still_works`` check, of the features that a failover can break.
+
+They cover synchronous replication, WAL archiving, logical replication slots and the proxy ports for reads.
+"""

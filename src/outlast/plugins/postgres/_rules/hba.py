@@ -30,7 +30,9 @@ def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int 
 
 
 def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
-    """Yield a problem for each pg_hba list that refuses the login which a node makes for ``purpose``.
+    """Yield a problem for each pg_hba list that refuses one node's login to another.
+
+    ``purpose`` selects the login: "replication", "rewind" or "manager".
 
     Every node that can become the primary must admit the other nodes.
     """
@@ -47,8 +49,8 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
             "user": login[1] or "its user",
         }
         if not client.host:
-            # Only a refusal of all remote hosts is reported, and as uncertain: nodes without an address may share a
-            # host and connect over loopback.
+            # This node's address is unknown, so report only a pg_hba that refuses every remote host. Even that is
+            # uncertain, because the nodes may share a host and connect over loopback.
             if at := remote_refusal(client, login):
                 yield Problem(at, words, is_certain=False)
             continue
@@ -202,7 +204,7 @@ def check_clients(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_tls(deployment: Deployment) -> Iterator[Problem]:
-    """Report a node's first ``hostssl`` rule if ``ssl`` is off. One setting corrects all such rules."""
+    """Report a node's first ``hostssl`` rule if ``ssl`` is off. Turning it on would fix the later ones too."""
     for node in deployment.nodes:
         needing = [at for at, rule in parse_hba(node.hba, node.version).rules if rule.kind == "hostssl"]
         if needing and not ServerParameters.of(node).boolean("ssl"):

@@ -134,7 +134,8 @@ def check_script_order(deployment: Deployment) -> Iterator[Problem]:
 def check_weights(deployment: Deployment) -> Iterator[Problem]:
     """Report a weighted script whose failure would not move the virtual address.
 
-    Such a script only lowers the host's priority, so another host must then have a higher priority and preempt.
+    When a weighted script fails, keepalived only lowers the host's priority. The address then moves only if another
+    host has a higher priority and is allowed to preempt.
     """
     for instance, peers in deployment.vrrp_peers.items():
         others = [peer for peer in peers if peer is not instance]
@@ -144,8 +145,8 @@ def check_weights(deployment: Deployment) -> Iterator[Problem]:
             code = _code(instance.keepalived, tracked.script)
             if code is not None and _STOPS_KEEPALIVED.search(code):
                 continue
-            # The finding is uncertain if several weights may be meant to add up, or if the script is not among the
-            # files, because it may stop keepalived.
+            # The finding is uncertain if several scripts are tracked, because their weights may be meant to add up.
+            # It is also uncertain if the user did not supply the script's file, which might stop keepalived.
             is_certain = code is not None and len(instance.tracked_scripts) == 1
             is_certain = is_certain and all(peer.settings["priority"].is_certain for peer in peers)
             asks_for_primary = bool(_ASKS_FOR_PRIMARY.search(code or ""))
@@ -193,7 +194,10 @@ def _priority_after_failure(instance: VrrpInstance, failed: TrackedScript) -> fl
 
 
 def _code(keepalived: KeepalivedConfig, script: VrrpScript) -> str | None:
-    """Return a script's command with the files that it runs, or None if one of those is missing."""
+    """Return a script's command line, followed by the text of the files that it runs.
+
+    Return None if the user did not supply one of those files. System programs do not have to be supplied.
+    """
     files = keepalived.service.host.files if keepalived.service else {}
     texts = [script.command.text]
     for call in invocations(script.command.text):

@@ -1,9 +1,11 @@
-"""The connection probe: opens a new connection through the route every second, and commits one row on it.
+"""The connection probe, which opens a new connection every second and commits one row on it.
 
-It runs as a thread in a worker, because starting another interpreter would cost more CPU time than all of a
-drill's probing. Attempts overlap, so a connection that hangs never delays the discovery that the route works
-again. An attempt first uses the host that last committed. If that fails, it tries the route's other hosts
-concurrently.
+It connects in the same way as the workload's clients, for example through the same proxy. It runs as a thread in one
+of the workload's worker processes, because starting another interpreter would cost more CPU time than all of a
+drill's probing.
+
+Attempts overlap, so a connection that hangs never delays the discovery that connecting works again. After a commit,
+the next attempt first uses the host that committed. If that fails, it tries the other hosts concurrently.
 """
 
 from __future__ import annotations
@@ -37,13 +39,13 @@ SETUP: Final = (
     "CREATE TABLE outlast_connections (id bigint PRIMARY KEY)",
 )
 _INSERT: Final = b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
-"""The statement that an attempt commits. It inserts a row only if it gets an advisory lock.
+"""The statement that each connection attempt commits. It inserts a row only if it gets an advisory lock.
 
-A backend that waits for a synchronous standby outlives its client. That backend keeps the lock, so later attempts
-return at once instead of using up the server's connection slots.
+A backend that waits for a synchronous standby keeps waiting after its client has disconnected. That backend holds
+the lock, so later attempts return at once instead of also waiting and using up the server's connection slots.
 """
 _WITHOUT_TABLE: Final = b"SELECT txid_current()"
-"""The fallback statement for when the user's program has dropped the probe's table, which is not downtime.
+"""The statement to use if the user's program has dropped the probe's table, so that this does not count as downtime.
 
 Like the insert, this statement succeeds only on a primary.
 """
@@ -53,9 +55,10 @@ _UNUSABLE_TABLE: Final = "42"
 RETRY_NS: Final = NS_PER_S // 2
 PATIENCE_NS: Final = 3 * RETRY_NS
 LONGER_WAITS: Final = (16, 4, 1)
-"""Multipliers for an attempt's timeout: after a commit, every nth attempt waits n times as long.
+"""Multipliers for a connection attempt's timeout.
 
-This lets a slow login succeed eventually, while at most 8 attempts are open at a time.
+Counting from the last commit, every 16th attempt waits 16 times as long as usual, and otherwise every 4th waits 4
+times as long. This lets a slow login succeed eventually, while at most 8 attempts are open at a time.
 """
 DRAIN_NS: Final = 3 * NS_PER_S
 """How long a failing probe keeps trying after the workload ends.
@@ -147,7 +150,9 @@ class _Probe:
                 self._serve()
             for attempt in list(self._open):
                 self._fail(attempt)
-        except Exception as error:  # Record the crash, or else the route would appear never to have failed.
+        except (
+            Exception
+        ) as error:  # Record the crash, or the run would seem to have had no failed connections.
             self._record(ConnectionAttempt(now_ns(), now_ns(), "probe-failed", repr(error)))
             raise
 
@@ -247,8 +252,8 @@ class _Probe:
             error, sqlstate = split_sqlstate(error)
         session.pgconn.finish()
         attempt.sessions.remove(session)
-        # libpq has no error code for a TCP timeout, so match the text. A mismatch is harmless, because "refused"
-        # and "unanswered" both count as downtime.
+        # libpq has no error code for a TCP timeout, so match the text. If the text does not match, the outcome stays
+        # "refused". That is harmless, because "refused" and "unanswered" both count as downtime.
         if os.strerror(errno.ETIMEDOUT) in error:
             outcome = "unanswered"
         attempt.failures[session.host] = outcome, " ".join(error.split())[:ERROR_CHARS_MAX], sqlstate

@@ -114,10 +114,10 @@ class PageDamage(SqlFault):
 
 
 async def _settled_table(cluster: Cluster, target: str) -> str:
-    """Return the file of the application's largest table, after making sure that its first page is clean.
+    """Return the file of the application's largest table, after making sure that its first page is not dirty.
 
-    The server has no reason to write that page again: it is full, a read has set its hint bits, and a
-    checkpoint has flushed it. Raises HostError.
+    The server then has no reason to write that page again, which would undo the corruption: the page is full, a read
+    has set its hint bits, and a checkpoint has flushed it. Raises HostError.
     """
     database = cluster.spec.database
     found = await rows(cluster, target, _TABLE, database=database)

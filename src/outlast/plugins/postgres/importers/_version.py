@@ -1,4 +1,4 @@
-"""Finds the PostgreSQL version that a draft's manager requires on this machine."""
+"""Finds which installed PostgreSQL version can run the cluster manager of an imported configuration."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ from outlast.systems.registry import system
 
 
 def managers_major(draft: Draft) -> int | None:
-    """Return the major version of the installed PostgreSQL that has the manager's extension.
+    """Return the major version of the installed PostgreSQL that has the cluster manager's extension.
+
+    ``draft`` is the cluster being imported. Some managers, such as repmgr, need their own PostgreSQL extension.
 
     The result is None if no installation has it, or if the manager needs no extension.
     """

@@ -1,4 +1,4 @@
-"""Checks that every row of the soak's table, on every node, has the contents that were last acknowledged for it.
+"""Checks that every row of the soak test's table, on every node, has the contents that were last acknowledged for it.
 
 The checker replays the acknowledged inserts and updates to get each row's expected hashes, and compares them
 with the hashes in the final read. Time and memory are linear in the number of operations and rows.
@@ -35,7 +35,8 @@ class _Known:
 
     Attributes:
         updated: Whether an update of the row was acknowledged.
-        first: The row's state hash when it was inserted, or None if the insert was not acknowledged.
+        first: The value of ``state``, the hash of the columns that an update changes, when the row was inserted. It is
+            None if the insert was not acknowledged.
     """
 
     number: int
@@ -50,7 +51,7 @@ class _Row:
     """A row in the final read.
 
     ``updated_us`` is the row's update time in µs since 1970. It is 0 if the row was never updated, and -1 if the
-    row's type or update time is invalid.
+    row's operation type or update time is invalid.
     """
 
     number: int
@@ -70,9 +71,10 @@ class RowsAsAcked:
     - ``stale``: a row lacks an acknowledged update.
     - ``missing``: an acknowledged row is absent from a node.
 
-    An indeterminate update may have changed up to ``UPDATE_ROWS`` rows of type INSERT, all with the same
-    timestamp. Such rows are not anomalies. A node whose table has the same hash as the primary's is assumed to
-    have the same rows.
+    An update whose outcome is unknown may have changed up to ``UPDATE_ROWS`` rows that had never been updated, and
+    given them all the same update timestamp. Such rows are not anomalies.
+
+    A node whose table has the same hash as the primary's is assumed to have the same rows.
     """
 
     workload: str = INSERT
@@ -237,8 +239,8 @@ class _Judge:
     def _unexplained(self, groups: Iterable[list[int]]) -> list[tuple[str, Evidence]]:
         """Report updated rows that neither an acknowledged nor an indeterminate update explains.
 
-        An update changes the oldest rows of type INSERT, so it cannot explain rows that are newer than a row
-        that is still of that type.
+        An update always picks the oldest rows that have not been updated yet. An indeterminate update therefore
+        cannot explain a group of rows that are all newer than some row that was never updated.
 
         Args:
             groups: The IDs of the rows without an acknowledged update, grouped by update timestamp.

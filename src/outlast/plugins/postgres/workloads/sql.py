@@ -15,12 +15,12 @@ SERVED_BY: Final = (
 )
 """SQL for two result columns that give the WAL position, the timeline and the node that served a write.
 
-Every write statement requests these columns. On a direct connection, it would be enough to ask once, at the first
-write: only a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (It has to
-be a write, because a connection to a standby survives the standby's promotion.) However, a pooler or load
-balancer can move a connection to another server without the client noticing.
+Every write statement requests these columns, because a pooler or load balancer can move a connection to another
+server without the client noticing. On a direct connection, it would be enough to ask once, at the first write: only
+a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (Asking before the first
+write would not do, because a connection to a standby survives the standby's promotion.)
 
-The columns cost about a microsecond. ``outlast.node`` is a parameter that each server is given, and the first
+The columns cost about a microsecond. Outlast sets ``outlast.node`` on each server to identify it. The first
 eight digits of the WAL file name are the timeline that this server is writing to. ``pg_control_checkpoint()``
 would not do, because it reads a file, and after a promotion it shows the old timeline until the next
 checkpoint.
@@ -44,10 +44,10 @@ reveal its timeline to an ordinary user.
 """
 
 PLAIN_READ_BY: Final = f"NULL::pg_lsn, '00000000' || {_NODE}"
-"""``READ_BY`` without the position and the timeline, for a read that a proxy must route like the application's.
+"""Like ``READ_BY``, but with only the node: the WAL position is NULL and the timeline is 0.
 
-The functions that return the position and the timeline are volatile, and Pgpool-II sends a query with a volatile
-function to the primary.
+Use it for a read that a proxy must route as it would route an application's read. The functions that return the
+position and the timeline are volatile, and Pgpool-II sends a query with a volatile function to the primary.
 """
 
 
@@ -98,7 +98,7 @@ class Audited(Protocol):
 
     @property
     def rows_sql(self) -> str:
-        """A query with one bigint column that returns several numbers for each row, in the checker's format."""
+        """A query that returns each table row as several consecutive bigints in one column, for the row checker."""
         ...
 
 
