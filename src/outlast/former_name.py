@@ -35,7 +35,7 @@ def program_name() -> str:
 
 
 def own_versions() -> dict[str, str]:
-    """Return Outlast's version, keyed by program name. The ``holdfast`` command lists it under both names."""
+    """Return ``{"outlast": version}``. If the user ran ``holdfast``, the same version is under that key too."""
     return dict.fromkeys(("outlast", program_name()), outlast.__version__)
 
 

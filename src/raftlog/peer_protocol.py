@@ -1,4 +1,4 @@
-"""The wire protocol between peers: length-prefixed frames over TCP, which carry the core's messages.
+"""The wire protocol between peers: length-prefixed frames over TCP, which carry Raft messages and snapshots.
 
 A frame is ``length │ frame kind │ body``. The length counts the bytes after it, and is at most FRAME_MAX.
 
@@ -111,7 +111,8 @@ def _pieces(m: Message) -> list[bytes]:
 def frame_of(shard: int, message: Message) -> list[bytes]:
     """Return the frame for a shard's message as a list of buffers.
 
-    The frames for all followers share the entries' encoded records.
+    The buffers are not joined, so that the frames for all followers can share each entry's encoded bytes without
+    copying them.
     """
     pieces = _pieces(message)
     size = sum(map(len, pieces))
@@ -151,12 +152,15 @@ def decode_message(body: bytes) -> Message:
 
 
 def encode_point(point: SnapshotPoint) -> bytes:
-    """Encode a snapshot's position as JSON, which suits a small and rare value and is readable in a packet dump."""
+    """Encode a snapshot's index, term and membership as JSON.
+
+    JSON is fast enough, because the value is small and rarely sent, and it is readable in a packet dump.
+    """
     return json.dumps(asdict(point), separators=(",", ":")).encode()
 
 
 def decode_point(data: bytes) -> SnapshotPoint:
-    """Return the point that encode_point wrote. Raises ProtocolError."""
+    """Decode the output of ``encode_point``. Raises ProtocolError."""
     try:
         raw = json.loads(data)
         membership = membership_of(raw["membership"])
@@ -166,7 +170,7 @@ def decode_point(data: bytes) -> SnapshotPoint:
 
 
 def membership_of(raw: dict[str, object]) -> Membership:
-    """Decode a Membership from JSON, including the older form that has no data directory ids.
+    """Decode a Membership from JSON. Older versions wrote no ``stores`` key (the nodes' data directory ids).
 
     Raises KeyError, TypeError or ValueError.
     """

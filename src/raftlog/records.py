@@ -52,7 +52,7 @@ def encode_entry(entry: Entry) -> bytes:
 
 
 def read(buffer: bytes, at: int) -> tuple[RecordKind, int, int] | None:
-    """Return the kind, body start and end of the record at ``at``, or None if it is incomplete or corrupt."""
+    """Return (kind, start of the body, end) for the record at offset ``at``, or None if it is incomplete or corrupt."""
     start = at + HEAD.size
     if start > len(buffer):
         return None

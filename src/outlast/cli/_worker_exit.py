@@ -1,4 +1,4 @@
-"""Makes a worker process remove the lab that it keeps between runs when it exits, also on SIGTERM."""
+"""Ensures that a worker process removes its reusable lab when it exits, even on SIGTERM."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ def removed_at_exit(kept: KeptLab) -> Iterator[None]:
     finally:
         try:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        # SIGTERM may arrive before it is ignored, because a killed campaign closes stdin and sends SIGTERM at the
-        # same moment. Remove the lab in that case too.
+        # SIGTERM may arrive just before the call above takes effect, and raise SystemExit there. That is likely,
+        # because a campaign that is killed closes the worker's stdin and sends SIGTERM at the same moment. The
+        # inner ``finally`` removes the lab in that case too.
         finally:
             asyncio.run(kept.drop())

@@ -30,7 +30,7 @@ from outlast.registry import Registry
 
 
 class HasSections(Protocol):
-    """The part of ``ClusterSpec`` that sections use. Importing the class itself would be circular."""
+    """The part of ``ClusterSpec`` that this module uses. Importing ``ClusterSpec`` here would be circular."""
 
     @property
     def sections(self) -> Mapping[str, object]:
@@ -55,8 +55,8 @@ def settings_class(kind: type[ValueT]) -> type[ValueT]:
 class ClusterSection(Generic[ValueT]):
     """A top-level key of a cluster file, with the type of its value.
 
-    If the plugin that defines the section also provides systems, only clusters of those systems may set the
-    section, unless ``is_shared`` is true.
+    The plugin that defines the section may also provide systems (kinds of cluster, such as ``patroni``). In that
+    case, only clusters of those systems may set the section, unless ``is_shared`` is true.
 
     Attributes:
         key: The key in the file, and the name under which the plugin registers the section. It must differ from all
@@ -70,8 +70,10 @@ class ClusterSection(Generic[ValueT]):
             value conflicts with the rest of the spec.
         refusal: The ``"module:function"`` name of a check that is imported and called before a cluster starts. The
             function takes the spec and returns why the cluster cannot run, or None. It may run installed programs.
-        shorthand: A key of the section's mapping. If set, the string ``VALUE`` is short for ``{shorthand: VALUE}``.
-        before: The ``ClusterSpec`` key that the section precedes in listings and stored documents.
+        shorthand: The name of one key inside the section, or None. If set, a user may write the whole section as a
+            plain string, which becomes the value of that key.
+        before: Where the section appears in listings and stored documents: just before the ``ClusterSpec`` field
+            with this name.
     """
 
     key: str
@@ -119,7 +121,7 @@ class ClusterSection(Generic[ValueT]):
         return self._adapter.validate_python({self.key: value})[self.key]
 
     def to_json(self, value: ValueT) -> JsonValue:
-        """Return a value as it is written in a document."""
+        """Convert a value of this section to the JSON form that it has in a cluster file."""
         return cast(
             "JsonValue", self._adapter.dump_python({self.key: value}, mode="json", by_alias=True)[self.key]
         )
@@ -180,7 +182,11 @@ def validated_sections(
 
 
 def in_order(fields: Mapping[str, ValueT], sections: Mapping[str, ValueT]) -> dict[str, ValueT]:
-    """Merge per-field values and per-section values into one mapping, in the key order of a cluster file."""
+    """Merge two mappings in the key order of a cluster file.
+
+    ``fields`` is keyed by the field names of ``ClusterSpec``, and ``sections`` by section key. Each section is
+    inserted at the position that its ``before`` attribute gives.
+    """
     places = {
         key: SECTIONS[key].before if SECTIONS[key].before in fields else SECTIONS_FIELD for key in sections
     }

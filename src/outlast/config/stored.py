@@ -42,9 +42,9 @@ def stored_nodes(document: Mapping[str, JsonValue], file: str) -> tuple[NodeSpec
 def read_stored_cluster(path: Path) -> ClusterSpec:
     """Load a cluster from a file that holds the output of ``to_document``. Raises ConfigError or PluginError.
 
-    The spec was validated before it was written, so validation is skipped: it would take longer than everything
-    else that a command does to inspect a lab. A file is validated only if it is from another version, is
-    damaged, or has a third-party section.
+    Validation is normally skipped. The spec was validated before it was written, and validating it again would
+    take longer than all the rest of a command that inspects a lab. A file is validated only if it is from another
+    version, is damaged, or has a third-party section.
     """
     with contextlib.suppress(OSError, ValueError, TypeError, AttributeError, KeyError):
         return _as_written(json.loads(path.read_bytes()))

@@ -14,8 +14,8 @@ DRAWN: Final = ("sync-standby", "one-standby", "dcs-member", "watchdog-standby")
 def split_targets(on: str) -> tuple[str, ...]:
     """Split a comma-separated list into targets, in the order of resolution: the ``DRAWN`` targets come last.
 
-    Raises ConfigError for an empty target, a repeated target that is not in ``DRAWN``, or a link that is
-    combined with other targets.
+    Raises ConfigError for an empty target, for a repeated target that is not in ``DRAWN``, and for a ``link:``
+    target that is combined with other targets.
     """
     targets = [target.strip() for target in on.split(",")]
     for place, target in enumerate(targets):

@@ -1,6 +1,6 @@
-"""The contract kit: reusable pytest tests for a system, a fault, a workload or a check.
+"""Reusable pytest tests ("contracts") that check a plugin's system, fault, workload or check.
 
-Subclass a contract in a test file, with a name that starts with ``Test``, and set its attributes::
+In a test file, subclass a contract and set its attributes. The subclass's name must start with ``Test``::
 
     class TestOom(FaultContract):
         system = "redis"

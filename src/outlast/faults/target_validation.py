@@ -39,9 +39,10 @@ class Candidates:
 
     Attributes:
         count: How many of ``hosts`` the target selects.
-        kinds: The kinds of host that the target can include. The fault must apply to every item, because any
-            item may be selected. An item can combine several kinds, for a named host whose role may change
-            before the injection. For such an item, it is enough that the fault applies to one of the kinds.
+        kinds: The kinds of host that the target can select, such as a primary or a standby. The fault must support
+            every item of this tuple. An item may be a union of several ``Scope`` flags, for example for a named
+            host whose role can change before the injection. The fault then needs to support only one of those
+            flags.
     """
 
     target: str
@@ -56,7 +57,7 @@ def check_injection(
     """Reject an injection that can never work as requested, and return the candidates for each target.
 
     Args:
-        kind: The fault, adapted to the cluster.
+        kind: The fault, in the variant that this cluster uses.
         on: One target, or several separated by commas.
         params: The fault's parameters, with defaults filled in.
         cluster: The cluster, which need not have been started.
@@ -115,7 +116,10 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
 
 
 def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
-    """Yield a sample of the host sets that the targets could resolve to, by rotating through the candidates."""
+    """Yield some of the host sets that the targets could resolve to together, but not every combination.
+
+    Each set starts one position further along each target's list of candidate hosts.
+    """
     for turn in range(max(len(candidates.hosts) for candidates in found)):
         chosen: list[str] = []
         for candidates in found:
@@ -162,10 +166,11 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
 
 
 def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
-    """Return a symbolic target's candidates, and the cluster requirement to show if it has none.
+    """Return the candidates for a symbolic target, such as ``one-standby``, and a phrase for an error hint.
 
-    If this cluster cannot have the target, the candidates have no hosts or a count of 0. The requirement is
-    "" for a target that only some systems provide.
+    If this cluster has no such target, the candidates have no hosts or a count of 0. The phrase says what the
+    cluster would need, such as "at least two nodes". It is "" for a target that only some systems have, such as
+    ``monitor``; ``_needs`` supplies the phrase for those.
     """
     spec = cluster.spec
     nodes = tuple(node.name for node in spec.nodes)
@@ -204,7 +209,10 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
 
 
 def _needs(target: str) -> str:
-    """Return what a cluster needs in order to have a target, as described by the first system that provides it."""
+    """Return a phrase for an error hint that says what a cluster needs in order to have ``target``.
+
+    The phrase comes from the first registered system that lists the target in its ``target_needs``.
+    """
     offers = (kind.target_needs.get(target) for kind in SYSTEMS.values())
     return next(filter(None, offers), "a different system")
 

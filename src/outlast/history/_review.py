@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 REVIEW_KEY: Final = "review"
-"""A key in a remedy's settings that means: correct the errors that the review found in the user's files.
+"""A special key among the settings of a suggested fix. It means "correct the errors that the review found".
 
-The key ``review.RULE`` also corrects the warnings of that rule.
+A key of the form ``review.RULE`` means that the warnings of the review rule RULE are corrected too.
 """
 
 
@@ -60,7 +60,10 @@ class FileReviews:
     ignored_by_option: tuple[ReviewItem, ...] = ()
     ignored_by_comment: tuple[ReviewItem, ...] = ()
     has_manifests: bool = False
-    """Whether any cluster is defined by a Kubernetes operator's manifest. Only the rules for manifests use the RTO."""
+    """Whether any cluster is defined by a Kubernetes operator's manifest.
+
+    It decides whether ``--rto`` has any effect on the review, because only the rules for manifests use that option.
+    """
 
     @property
     def ignored(self) -> tuple[ReviewItem, ...]:

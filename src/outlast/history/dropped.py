@@ -1,4 +1,4 @@
-"""Tracks the events that a reader dropped from another tool's history, such as the events of a nemesis."""
+"""Tracks the events that were skipped when another tool's history was read, such as Jepsen's nemesis events."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _REASONS_SHOWN: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class Dropped:
-    """The events that did not become operations.
+    """A summary of the events in another tool's history file that were not turned into client operations.
 
     Attributes:
         counts: The number of dropped events, by reason.
@@ -34,9 +34,9 @@ class Dropped:
 
 @dataclass(frozen=True, slots=True)
 class ForeignOps(Ops):
-    """Operations that were built by pairing events.
+    """Operations from another tool's history, each built from an invocation event and its completion event.
 
-    ``dropped`` summarises the events that were not paired, or is None.
+    ``dropped`` summarises the events that did not become operations. It is None if there were none.
     """
 
     dropped: Dropped | None = field(default=None, repr=False)

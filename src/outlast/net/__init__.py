@@ -2,7 +2,7 @@
 
     Net (called by faults) ──▶ rules ──▶ ruleset, queues, classes ──▶ netlink ──▶ kernel
 
-`base` defines the types. `ruleset` and `nft` turn rules into nftables messages without I/O. A helper process
-in the lab (the "wires" process; see `hosts.agent`) keeps the rules, so they remain when the command exits or
-a host is powered off.
+`base` defines the types. `ruleset` and `nft` turn rules into nftables messages without I/O. The active rules are
+kept by the lab's network helper process (called "wires" in the code; see `hosts.netns.network_manager`). They
+therefore stay in force when the Outlast command exits or a host is powered off.
 """

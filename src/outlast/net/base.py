@@ -98,7 +98,8 @@ class Rule:
         id: The rule's unique id in the lab, or 0 until ``Net.plan`` assigns one.
         by_netem: Whether netem produces the delay, instead of an NFQUEUE worker. The lab decides this (see
             ``ruleset.with_netem``).
-        permanent: Whether the rule models a link between zones instead of a fault.
+        permanent: Whether the rule is a fixed property of the lab's network, such as the latency between two zones,
+            instead of a fault.
     """
 
     sources: tuple[str, ...]

@@ -21,7 +21,7 @@ class CodeCheckReport:
     """The report of a test without a recorded workload: a check written in code, or a run that aborted early.
 
     Attributes:
-        store: The directory in which the test is stored, or "" for a check that passed.
+        store: The directory that holds the test's saved results, or "" for a check that passed.
     """
 
     drill: str

@@ -1,8 +1,9 @@
 """Reuses the lab of a passed drill for an assessment's next drill, to avoid starting a new lab.
 
-A lab is reused only if it is verified to be in its initial state. After a failover, the system must also
-confirm that the failover makes no difference. Nothing is repaired to make a lab reusable: only the workload's
-tables are dropped.
+A lab is reused only if it is verified to be in its initial state. After a failover, the cluster manager's plugin
+must also confirm that the lab is still equivalent to a new one.
+
+Nothing is repaired to make a lab reusable: only the workload's tables are dropped.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ _MOVES: Final = ("switchover", "failover")
 
 
 def may_hand_on_lab(drill: DrillSpec) -> bool:
-    """Return whether a drill's lab may be reused, because its faults can at most move the primary."""
+    """Return whether a drill's lab may be reused for another drill.
+
+    That requires that every fault is healed, and that none leaves a lasting change other than a different primary.
+    """
     if any(entry.heal == "never" for entry in drill.timeline):
         return False
     return all(kind.mechanism in TRACELESS or kind.name in _MOVES for kind in faults_of(drill))

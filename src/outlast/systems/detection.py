@@ -1,4 +1,4 @@
-"""The capability behind fast-forward: making a manager notice a dead node without waiting for its timeout."""
+"""The interface for ``--fast-forward``, which makes a cluster manager notice a dead node before its timeout."""
 
 from __future__ import annotations
 

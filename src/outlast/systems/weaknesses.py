@@ -1,7 +1,7 @@
 """Known weaknesses of a system: failures that certain drills are expected to find.
 
-A drill that finds a known weakness fails when it is run alone. In a suite, the drill passes, and the report
-describes the weakness.
+When a drill that is run on its own finds a known weakness, the drill fails. When it is run as part of a suite, it
+passes instead, and the report describes the weakness.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ class Expected:
         why: The weakness, in one sentence.
         must: Whether the suite fails if the drill does not find the weakness.
         anomalies: The expected anomaly types. If any are listed, a finding with another anomaly is unexpected.
-        told: For a weakness that fails no check: the outcome, such as "local", that at least one operation must
-            have.
+        told: For a weakness that makes no check fail, the outcome that at least one client operation must have. For
+            example, "local" is a commit that succeeded without waiting for a standby. Otherwise "".
     """
 
     checks: tuple[str, ...]

@@ -1,14 +1,14 @@
 """Access control for the web server.
 
-There are three checks, each against a different attack:
+There are three main checks, each against a different attack:
 
 * The Host header must name this server's loopback address. Otherwise, a domain that an attacker points at 127.0.0.1
   could reach the server (DNS rebinding).
-* A request that changes something must not have the Origin of another site. Otherwise, any site that is open in the
-  same browser could send it (CSRF).
+* The Origin header, if present, must name this server. Otherwise, any site that is open in the same browser could
+  send a request that changes something (CSRF).
 * The token is required to read a lab's state and to act on it. The page takes the token from the URL's fragment,
-  which browsers do not send. It exchanges the token for a cookie that scripts cannot read and other sites
-      cannot use.
+  which browsers do not send. The page then exchanges the token for a cookie that scripts cannot read and other
+  sites cannot use.
 
 Source: OWASP cheat sheets on CSRF and on REST security.
 """

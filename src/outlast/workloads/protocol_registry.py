@@ -1,4 +1,7 @@
-"""The clients that plugins offer for routed workloads. Each is listed as ``WORKLOAD/PROTOCOL``."""
+"""The registry of the client implementations that plugins provide for workloads.
+
+Each is registered under the name ``WORKLOAD/PROTOCOL``, because one workload can run over several protocols.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ def spoken() -> dict[tuple[str, str], ClientFactory]:
 
 
 def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Create a worker's client with this number. Raises ConfigError for an unsupported protocol or an invalid DSN."""
+    """Create client ``number`` of a worker. Raises ConfigError for an unsupported protocol or an invalid DSN."""
     factory = factory_of(config.workload, config.transport)
     if factory is None:
         raise ConfigError(
@@ -40,7 +43,7 @@ def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
 
 
 def __getattr__(name: str) -> Any:
-    """Return the tables ``CLIENTS`` and ``READERS`` of release 0.3, by workload and protocol."""
+    """Provide ``CLIENTS`` and ``READERS`` for code written for release 0.3. Both are keyed by (workload, protocol)."""
     if name not in ("CLIENTS", "READERS"):
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     member = "make" if name == "CLIENTS" else "read"

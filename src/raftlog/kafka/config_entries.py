@@ -35,7 +35,7 @@ class ConfigType(IntEnum):
 
 
 class ConfigValue(NamedTuple):
-    """A value from one source, with the name that the setting has there."""
+    """A setting's value from one source. ``name`` is the topic-level or broker-level name that the source uses."""
 
     name: str
     value: str
@@ -135,7 +135,8 @@ _CONSTANT: Final = {
 def stored_key(name: str) -> str:
     """Return a setting's key in ``Topic.settings``.
 
-    If raftlog fixes the setting's value, the key only records that a client set it explicitly.
+    Some settings have a constant value in raftlog. Their key is ``named:NAME``, and its presence records only that
+    a client set the setting explicitly.
     """
     return name if name in SETTINGS or name == MIN_INSYNC else f"named:{name}"
 
@@ -189,7 +190,8 @@ def topic_entries(defaults: Mapping[str, ConfigEntry], stored: Mapping[str, int]
     for name, entry in defaults.items():
         if stored_key(name) in stored:
             value = entry.value if entry.read_only else shown(name, stored[name])
-            if name == MIN_INSYNC:  # The cluster may have shrunk since the value was set.
+            # Cap the value at the current default, because the cluster may have shrunk since it was set.
+            if name == MIN_INSYNC:
                 value = min(value, entry.value, key=int)
             entries[name] = entry._replace(
                 values=(ConfigValue(name, value, ConfigSource.TOPIC), *entry.values)

@@ -14,9 +14,9 @@ from raftlog.groups.rebalance import Phase
 from raftlog.groups.subscriptions import CONSUMER_PROTOCOL_TYPE, subscribed_topics
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import CALLER, group_denied, topic_denied
-from raftlog.kafka.coordinator_requests import find_coordinator  # noqa: F401 - released here
+from raftlog.kafka.coordinator_requests import find_coordinator  # noqa: F401 - a released import path
 from raftlog.kafka.errors import code
-from raftlog.kafka.group_admin_requests import (  # noqa: F401 - released here
+from raftlog.kafka.group_admin_requests import (  # noqa: F401 - keeps a released import path working
     delete_groups,
     describe_groups,
     list_groups,
@@ -36,7 +36,7 @@ _DEFAULT_RETENTION: Final = timedelta(milliseconds=-1)
 
 
 def _refusal(group: str) -> str:
-    """Return the error for a membership request that every node would reject, or "" if there is none."""
+    """Return the error for an unauthorized or invalid group id, or "". It is the same on every node."""
     return group_denied("read", group) or ("" if 0 < len(group) <= NAME_MAX else "INVALID_GROUP_ID")
 
 
@@ -144,7 +144,7 @@ def _partition_refusal(broker: KafkaBroker, topic: str, number: int) -> str:
 
 
 def _by_topic(errors: dict[tuple[str, int], str], topic_kind: type, partition_kind: type) -> Iterator[Any]:
-    """Yield the topics of a response that has an error code for each partition."""
+    """Group the partitions' errors by topic, and yield one ``topic_kind`` response structure for each topic."""
     topics: dict[str, list[tuple[int, str]]] = {}
     for (topic, number), error in errors.items():
         topics.setdefault(topic, []).append((number, error))
@@ -193,7 +193,8 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
     offsets, errors = offsets_to_commit(broker, request)
     instance = getattr(request, "group_instance_id", None)
     sender = Heartbeat(request.member_id, instance, request.generation_id_or_member_epoch, commits=True)
-    # A node that is not the coordinator, or is still loading, may not know about a topic yet.
+    # A node that is not the coordinator, or is still loading, may not know about a topic yet. Such a node reports
+    # that it is unavailable instead of calling the topic unknown.
     unknown = broker.groups.unavailable() or "UNKNOWN_TOPIC_OR_PARTITION"
     error = ""
     if offsets or "OFFSET_METADATA_TOO_LARGE" in errors.values():

@@ -1,7 +1,7 @@
 """Handlers for the requests about producer ids and transactions.
 
-A valid request proposes its command without awaiting anything first, so the requests of one connection reach
-the log in order.
+A handler proposes a valid request's command to the Raft log without awaiting anything first, so the requests of one
+connection reach the log in order.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ _NOBODY: Final = ProducerEpoch(-1, -1)
 async def init_producer_id(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Assign a producer id and epoch.
 
-    With a transactional id, this also fences the previous holder and aborts its open transaction. A new
-    producer id is 62 random bits, so allocating it needs no consensus.
+    With a transactional id, this also fences the producer that last used that id, and aborts its open transaction.
+    A new producer id is 62 random bits, so allocating it needs no consensus.
     """
     name, holder = request.transactional_id, ProducerEpoch(secrets.randbits(62), 0)
     known = _producer(request) if hasattr(request, "producer_id") else _NOBODY
@@ -152,7 +152,8 @@ async def _commit_offsets(broker: KafkaBroker, request: Any, offsets: dict[Place
     generation, member = getattr(request, "generation_id", NO_GENERATION), getattr(request, "member_id", "")
     consumer = generation, member, getattr(request, "group_instance_id", None)
     if _consumer_refusal(broker.groups.stored(group), *consumer):
-        # Clients treat these errors as fatal, so they must be based on up-to-date state.
+        # Clients treat these errors as fatal, and this node's state may be stale. Catch up with the log, and check
+        # again before refusing.
         refused = (
             await broker.groups.fresh()
             or broker.machine.transactions.offsets_refusal(name, who, group)

@@ -1,7 +1,7 @@
 """Snapshot transfer. A follower pulls from the leader, in chunks, only the data that its own files lack.
 
 The leader answers each pull request without keeping any state for the transfer. The follower stores the
-pulled data in a separate directory, and passes the snapshot to the core only after the checksums match.
+pulled data in a separate directory, and passes the snapshot to the Raft core only after the checksums match.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def shard_in(body: bytes, shards: int) -> int:
 
 
 class SnapshotServer:
-    """Answers pull requests.
+    """Answers the requests with which followers pull a snapshot and its partition files, one chunk at a time.
 
     Args:
         codec: The compression for the partition data that is sent.
@@ -99,7 +99,8 @@ class SnapshotServer:
     def _path(self, asked: dict[str, Any]) -> Path | None:
         if asked["what"] == "snapshot":
             return None
-        # Use the snapshot's directory name, because the topic may have been deleted since.
+        # The request names the topic by the directory that the snapshot recorded. Use that name directly instead of
+        # looking the topic up, because the topic may have been deleted since the snapshot was taken.
         folder = str(asked["topic"])
         if not valid_topic(folder.replace("~", "-").encode()):
             raise ValueError("no such topic")
@@ -137,7 +138,10 @@ class SnapshotServer:
 
 @dataclass(frozen=True, slots=True)
 class FileTail:
-    """The pulled data that a local file lacks. It is stored at ``path``, and continues the file at byte ``start``."""
+    """The missing end of a follower's partition file, pulled from the leader.
+
+    The data is held in the temporary file ``path``, and belongs at byte ``start`` of the partition file.
+    """
 
     topic: str
     partition: int
@@ -267,7 +271,8 @@ def place_tails(snapshot: Snapshot, tails: list[FileTail], topics: Path) -> None
         folder = topics / tail.topic / str(tail.partition)
         folder.mkdir(parents=True, exist_ok=True)
         with (folder / tail.piece.name).open("ab") as file, tail.path.open("rb") as pulled:
-            # Cut off anything that was applied since the pull began, because the tail contains it too.
+            # The file may have grown since the pull began, as more log entries were applied. Cut those bytes off,
+            # because the pulled data contains them too.
             file.truncate(tail.start)
             shutil.copyfileobj(pulled, file, PIECE_BYTES)
         tail.path.unlink()

@@ -1,7 +1,8 @@
-"""An adapter that lets the checkers of a write workload check any workload.
+"""An adapter that lets the downtime, availability and throughput checkers work with any workload.
 
-The checkers for downtime, availability and throughput expect operations with unique values that the final
-read returns. ``OnRequests`` presents the operations of any workload to them in that form.
+Those checkers expect each operation to write a unique value. They count it as successful if that value is present
+when the data is read back at the end of the run. ``OnRequests`` presents the operations of any workload to them in
+that form.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ class Requests:
     Attributes:
         functions: The function names to select. An empty tuple selects all.
         access: Whether to select reads, writes or both.
-        read_back: Whether a write counts only if it survived. Use False if rows are deleted on purpose.
-        need_timeline: Whether to exclude acknowledged operations without a timeline, such as a
-            compare-and-set that changed no row.
+        read_back: Whether an acknowledged write counts as failed if it is known to have been lost later. Use False
+            if the workload deletes rows on purpose.
+        need_timeline: Whether to exclude acknowledged operations that recorded no PostgreSQL timeline because they
+            wrote nothing, such as a compare-and-set that changed no row.
         read_function: The function name of the workload's reads.
     """
 
@@ -64,10 +66,10 @@ class Requests:
         return mask & ~ops.error_is(NO_ROW, ABORTED, ABANDONED)
 
     def view(self, history: History) -> History:
-        """Return a history in which the selected operations form the workload ``REQUESTS``.
+        """Return a copy of the history in which the selected operations look like writes of the workload ``REQUESTS``.
 
-        Each operation's value is its index, and the final read lists the indices of those that count as
-        successful.
+        Each operation's value becomes its index. The data that was read back at the end of the run is replaced by
+        the indices of the operations that count as successful.
         """
         ops, selected = history.ops, self.select(history)
         kept = selected & ops.outcome_is(Outcome.OK)
@@ -103,10 +105,13 @@ class OnRequests:
 def known_lost(history: History) -> Mask:
     """Return the mask of the writes that are known to be lost. O(n log n).
 
-    A write with a unique value is looked up in the final read. Any other write is lost if its WAL position is
-    at or beyond the point where the surviving timeline branched off, so a loss without a change of timeline
-    is not detected. A workload whose final read contains something other than its written values provides
-    ``lost_ops``.
+    A write with a unique value is lost if it is missing from the data that was read back at the end of the run.
+
+    Any other write is lost if its WAL position is at or beyond the point where the surviving timeline branched off.
+    For such a write, a loss without a change of timeline is not detected.
+
+    If a workload reads back something other than the values that it wrote, its ``lost_ops`` method finds the lost
+    writes.
     """
     ops, final = history.ops, history.final
     lost = np.zeros(len(ops), dtype=np.bool_)

@@ -18,9 +18,10 @@ class LinePattern:
             about them), ``processes`` (what PostgreSQL's processes are waiting for) and ``finding`` (the
             finding's summary).
         match: The regular expression to search for in each line. The rule's message templates can use its named
-            groups. A group named ``node`` must match the subject's name, possibly with underscores in place of
-            punctuation. A group named ``setting_NAME`` must match the value of that setting. A group whose name
-            starts with ``without_node`` is a list of names that must not include the subject's.
+            groups. A group named ``node`` must match the name of the subject node (defined under ``node`` below),
+            possibly with underscores in place of punctuation. A group named ``setting_NAME`` must match the value
+            of the setting NAME. A group whose name starts with ``without_node`` captures a list of names, which
+            must not include the subject node.
         node: Whose log to search. The ``subject`` is the node that the finding is about, or the primary at
             the start of the finding's period. ``other`` is any other member, and ``monitor``, ``dcs`` and
             ``proxy`` are the members of that kind. ``all-standbys`` requires the line on every standby at the
@@ -31,8 +32,8 @@ class LinePattern:
             ``latest`` is for lines that log a change of state: only the last one before the period's end counts,
             even if it precedes the workload.
         lasting: Whether the line must repeat, or the fault must last, for at least a quarter of the period.
-        timer: Whether the time for which the line repeats, or the fault lasts, counts as the rule's
-            ``timer``.
+        timer: Whether clients are assumed to wait for as long as the line repeats, or the fault lasts. If that time
+            is longer than the result of the rule's ``timer`` formula, it is used instead.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -57,13 +58,16 @@ class LinePattern:
 
 @dataclass(frozen=True, slots=True)
 class RemedyPart:
-    """One part of a remedy. It is shown if all patterns in ``settings`` match and none in ``unless`` does.
+    """One piece of the advice for fixing a cause.
+
+    It is shown if every regular expression in ``settings`` matches the cluster's setting of that name, and none in
+    ``unless`` does.
 
     Attributes:
         risk: How following the advice can lose data or cause downtime, or ``none``.
-        raises: The settings that this advice raises and that other advice lowers. A report suggests only one
-            direction for each setting.
-        lowers: The settings that this advice lowers and that other advice raises.
+        raises: The settings that this advice says to increase, if some other advice says to decrease them. They are
+            listed so that a report never suggests both directions for one setting.
+        lowers: The settings that this advice says to decrease, if some other advice says to increase them.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -78,7 +82,7 @@ class RemedyPart:
 
 @dataclass(frozen=True, slots=True)
 class StandbyRule:
-    """A rule that recognises why one standby was not promoted. That standby is the subject of its patterns.
+    """A rule that recognises why one standby was not promoted. In its patterns, ``subject`` means that standby.
 
     Attributes:
         id: The reason's name in JSON output.

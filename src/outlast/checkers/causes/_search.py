@@ -1,4 +1,4 @@
-"""Matches the patterns of a rule against the log lines of one symptom."""
+"""Matches the patterns of a rule in ``causes.yaml`` against the logs from the time of a problem, such as an outage."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.units import NS_PER_S
 
 LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S
-"""How long before a symptom a log line can still match.
+"""How long before the start of a problem, such as an outage, a log line can still count as its cause.
 
 A cause is logged shortly before its effect, and some programs log timestamps only to the second.
 """
@@ -26,7 +26,11 @@ FINDING_LOG: Final = "finding"
 
 @dataclass(frozen=True, slots=True)
 class LogSearch:
-    """Searches log lines for the cause of one symptom. See ``Diagnostician`` for ``kinds`` and ``settings``."""
+    """Searches log lines for the cause of one symptom, which is a problem such as an outage or lost writes.
+
+    ``kinds`` gives the kind of each member that is not a database node, such as ``dcs`` or ``proxy``. ``settings``
+    holds the cluster's settings as text, by dotted name.
+    """
 
     symptom: Symptom
     lines: Sequence[Said]
@@ -75,10 +79,12 @@ class LogSearch:
         return found[0].at_ns if found else None
 
     def waited_s(self, rule: CauseRule) -> float:
-        """Return for how many seconds of the symptom's period the longest match of a ``timer`` pattern lasted.
+        """Return how long the clients waited because of this rule's cause, in seconds.
 
-        A fault that continued after an outage had ended is ignored, because it is not what the clients waited
-        for.
+        Each of the rule's patterns that has ``timer`` set contributes its earliest matching line. The result is the
+        longest time for which one of those lines repeated, or its fault lasted, within the symptom's period. For an
+        outage, a match that continued well after the outage ended is ignored, because the clients evidently were
+        not waiting for it to end.
         """
         symptom = self.symptom
         lines = [found[0] for pattern in rule.patterns if pattern.timer and (found := self._first(pattern))]
@@ -122,9 +128,11 @@ class LogSearch:
         return min(matching, key=lambda found: found[0].at_ns)
 
     def _fits_subject(self, match: re.Match[str]) -> bool:
-        """Return whether the regex groups ``node`` and ``without_node`` agree with the node that the symptom is about.
+        """Return whether a matched log line is about the right node, according to the regex's named groups.
 
-        The node may appear under its host name or under the cluster manager's name for it.
+        A group named ``node`` must hold the name of the symptom's node. A group whose name starts with
+        ``without_node`` holds a list of names, which must not include that node. The node may appear under its host
+        name or under the cluster manager's name for it.
         """
         node, groups = self.symptom.node, match.groupdict()
         spellings = (node.lower(), self.settings.get(f"member.{node}", node).lower())
@@ -151,7 +159,10 @@ class LogSearch:
 
 
 def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
-    """Yield one log line for each period in which every one of ``nodes`` was repeating one of ``lines``."""
+    """Yield one log line for each period in which all of ``nodes`` were repeatedly logging at the same time.
+
+    Each of ``lines`` stands for a message that one node repeated from ``at_ns`` to ``last_ns``.
+    """
     for line in lines:
         current = [other for other in lines if other.at_ns <= line.at_ns <= other.last_ns]
         if {other.node for other in current} == nodes:

@@ -1,9 +1,10 @@
 """Decides linearizability without a search for keys that hold a string (a *text*) and support put, append and get.
 
-This works if each text that a get returned shows which operations built it. An append that some get observed
-then acts as a compare-and-set from the previous write to itself, and a put acts as a write. An append that no
-get observed also acts as a write, because no get can follow it before the next put. The result is a register
-in which each value is written once, which zones.py decides.
+This works if each text that a get returned shows which operations built it. The key is then treated as a register,
+in which each put or append writes a unique value of its own. A put becomes a write. An append that some get
+observed becomes a compare-and-set that expects the value of the previous put or append. An append that no get
+observed becomes a write, because no get can follow it before the next put. zones.py decides linearizability for
+such a register, in which each value is written once.
 
 The cost is O(n log n), plus O(length) for each text that a key was seen to hold.
 
@@ -37,22 +38,24 @@ from outlast.history.op import NEVER, Ops
 _TEST: Final = "comparing the order of appends across reads"
 _WAYS_MAX: Final = 16
 _UNREAD_MAX: Final = 200
-"""The maximum number of consecutive appends to trace back without reaching a text that is already explained."""
+"""The recursion limit when a string is traced back, one append at a time, to a string whose origin is known."""
 _NOBODY: Final = -1
 _Op = tuple[int, str, str, int, int]
 """An operation, as (row in the ``Intervals``, function, text, invocation, completion)."""
 
 
 class _AmbiguousError(Exception):
-    """The texts of a key do not determine which operations built them."""
+    """Raised if the strings that were read from a key do not determine which puts and appends built them."""
 
 
 class _Way(NamedTuple):
     """One sequence of a put and appends that can have produced a string, stored as a linked list.
 
     Attributes:
-        place: The row of the last write, or ``_NOBODY`` for the initial text.
-        before: How the text that this write appended to was built. It is None for a put or the initial text.
+        place: The index, in the ``Intervals``, of the last put or append. It is ``_NOBODY`` for the key's initial
+            string.
+        before: If the last write is an append, the sequence that built the string before that append. It is None
+            for a put, and for the key's initial string.
         since: The earliest time at which the key can have held the text.
         until: The latest time at which the key can have held the text.
     """
@@ -106,7 +109,7 @@ class _Key:
 
 
 def appends(model: Model, ops: Ops) -> Decision:
-    """Decide linearizability for each key whose reads can each be explained by only one sequence of writes."""
+    """Decide linearizability for the keys on which every read is explained by at most one sequence of writes."""
     said = intervals(model, ops)
     said = said.only(~ops.f_is("get")[said.op] | (said.acked & (said.value != UNSAID)))
     texts = {code: text for text, code in said.values.others.items() if isinstance(text, str)}
@@ -146,7 +149,7 @@ def appends(model: Model, ops: Ops) -> Decision:
 
 
 class _Texts(Values):
-    """Names each text, for messages, after the operation that produced it."""
+    """Describes each string in messages by the operation that produced it, such as "the text left by op 7"."""
 
     def name(self, code: int) -> str:
         return "the initial text" if code == NIL else f"the text left by op {self.numbers[code - 1]}"

@@ -22,16 +22,20 @@ from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import Atom, freeze
 
 UNOBSERVED: Final = Atom("a value that is never read")
-"""The placeholder value of a write with an unknown outcome, if no read returns its value and no cas expects it."""
+"""The value that replaces the written value of an unacknowledged write if no operation ever observes that value.
+
+A value is observed if a read returns it or a compare-and-set expects it.
+"""
 
 
 _STATE_BYTES: Final = 400
+"""The memory that one state of an ``Automaton`` uses on CPython 3.11, not counting the state's value."""
 _TRANSITION_BYTES: Final = 100
-"""The memory, in bytes, of a state without its value (``_STATE_BYTES``) and of a transition, on CPython 3.11."""
+"""The memory that one memoised transition of an ``Automaton`` uses on CPython 3.11."""
 
 
 class UnknownFunctionError(HistoryError):
-    """An op calls a function that the model does not know."""
+    """Raised if an operation in the history calls a function that the model does not support."""
 
 
 @dataclass(slots=True)
@@ -42,8 +46,10 @@ class Automaton:
         calls: The calls, indexed by code. The pure calls, which only read, come first.
         n_pure: The number of pure calls.
         states: The states, indexed by code. The initial state has code 0.
-        rows: The transition table. See ``Search``.
-        targets: For each call, a state that saves a lookup in ``rows``, or ILLEGAL. See ``Search``.
+        rows: The transition table. ``rows[state][call]`` is the code of the next state, or ILLEGAL.
+        targets: For each call, a state that makes a lookup in ``rows`` unnecessary. A read-only call is legal only
+            in this state, and any other call always leads to it. ILLEGAL means that the call has no such state, so
+            ``rows`` must be used.
     """
 
     model: Model
@@ -116,7 +122,7 @@ class Span(NamedTuple):
 
 
 Rival = Generator[int, None, tuple[int, ...]]
-"""A second algorithm for an object, which alternates with the search.
+"""Another algorithm that decides an object's linearizability, run in turns with the main search.
 
 The generator yields its memory use in bytes after each slice of work. It returns the operations whose results
 no order explains, or an empty tuple if the object is linearizable.
@@ -284,7 +290,11 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
 
 
 def _owner(ops: Ops, index: int) -> Hashable:
-    """Return the caller: the operation's value or the client that it names, or else the process."""
+    """Return the identity of the client that invoked an operation, for models such as locks that track an owner.
+
+    If the operation's value is a mapping, the identity is its ``client`` entry. Otherwise it is the value itself.
+    If that gives None, it is the name of the operation's process.
+    """
     text, number = None if ops.payload is None else ops.payload[index], int(ops.value[index])
     if text is not None:
         value = json.loads(text)

@@ -1,7 +1,7 @@
 """Decides linearizability with a SAT solver, for objects that consist of registers.
 
-With many clients, the general search discovers a wrong choice long after making it, and first tries every
-alternative in between. A SAT solver learns which choice was wrong.
+With many clients, the general backtracking search may notice a wrong choice only long after making it. It then
+retries all the later choices before it revises the wrong one. A SAT solver instead learns which choice was wrong.
 
 The formula has one variable for the order of each pair of overlapping operations. No three operations may
 form a cycle. Each read must choose a write of its value, with no write of another value in between. A set is
@@ -87,8 +87,9 @@ class _Formula:
         begins = [span.begin for span in spans]
         # For each operation, the number of the first operation that began after its completion.
         self._after = [bisect_left(begins, span.end) for span in spans]
-        # Variable 1 is _TRUE. Next comes one variable per operation, for whether its reads hold or, if its outcome
-        # is unknown, whether it took effect. The order variables follow.
+        # Variable 1 is _TRUE. Next comes one variable for each operation. For an acknowledged operation, it means
+        # that the operation's reads must be explained. For an operation with an unknown outcome, it also means that
+        # the operation took effect. The variables for the order of overlapping operations come last.
         widths = (after - op - 1 for op, after in enumerate(self._after))
         firsts = list(accumulate(widths, initial=len(spans) + 2))
         self._base = [first - op - 1 for op, first in enumerate(firsts)]
@@ -96,7 +97,7 @@ class _Formula:
         self._at_first: dict[Hashable, dict[Hashable, int]] = defaultdict(dict)
 
     def solve(self) -> Rival:
-        """Build the formula and solve it, a slice at a time."""
+        """Build the formula and solve it, yielding the estimated memory use in bytes after each slice of work."""
         from pysat.solvers import Solver  # Imported late because it is an optional extra.
 
         with Solver("cadical153") as solver:

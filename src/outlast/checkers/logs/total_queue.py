@@ -5,8 +5,8 @@ queue was later seen empty, and it was never dequeued. The queue is seen empty b
 returns nil. A dequeue that crashed (got no reply) may have removed any one element, and a drain that crashed may
 have removed all of them, at any time after it began.
 
-The checker computes the interval in which each element was certainly in the queue, and searches for an empty
-result within that interval. The cost is O(n log n).
+The checker computes the interval in which each element was certainly in the queue, and searches that interval for
+an operation that saw the queue empty. The cost is O(n log n).
 
 Source: Jepsen checker.clj, total-queue. The comparison with real time is Outlast's addition.
 """
@@ -36,8 +36,9 @@ class TotalQueue:
     """Checks that the ``enqueue``, ``dequeue`` and ``drain`` operations of each queue are consistent with each other.
 
     Attributes:
-        linearizable: Whether ``missed`` elements fail the check. An element is missed if the queue was seen empty
-            while the element was certainly in the queue, and it was or may have been dequeued later.
+        linearizable: Whether ``missed`` elements fail the check. An element is missed if an operation saw the queue
+            empty while the element was certainly in it. Unlike a lost element, a missed element was, or may have
+            been, dequeued later.
     """
 
     linearizable: bool = True
@@ -47,7 +48,7 @@ class TotalQueue:
         return "total_queue"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the lost elements, ignoring the deadline. O(n log n)."""
+        """Find the lost, missed, unexpected and duplicated elements. ``deadline`` is ignored. O(n log n)."""
         with pause_gc():
             return self._check(history.ops)
 
@@ -89,7 +90,7 @@ _Violation = tuple[str, Hashable, str, int | None]
 
 @dataclass(slots=True)
 class _Queue:
-    """The operations on one queue. All times are event positions.
+    """The operations on one queue. Each time is a position in the history's sequence of events.
 
     Attributes:
         tried: For each element, when its enqueues began.
@@ -171,8 +172,8 @@ class _Queue:
     def _missing(self) -> list[_Violation]:
         """Return the elements that were certainly in the queue when it was seen empty.
 
-        An empty result is ignored if dequeues and drains with an unknown outcome can account for all the elements
-        that it missed.
+        An operation that saw the queue empty is ignored if all the elements that it missed could have been removed
+        by dequeues and drains with an unknown outcome.
         """
         first_drain = min(self.drains, default=NEVER)
         views = sorted(view for view in self.empty if view[1] <= first_drain)
@@ -185,8 +186,8 @@ class _Queue:
                 if count > bisect_left(self.crashed, view[1])
             ]
         begins = [begin for begin, _, _ in views]
-        # For each suffix of ``views`` (the operations that saw the queue empty), find the view that ended first.
-        # That view is the most likely to end before an element was dequeued.
+        # For each suffix of ``views`` (the operations that saw the queue empty), find the operation that ended
+        # first. If any operation in the suffix ended before an element was dequeued, then that one did.
         witness: list[_View] = []
         for view in reversed(views):
             witness.append(view if not witness or view[1] < witness[-1][1] else witness[-1])
@@ -215,10 +216,12 @@ class _Queue:
         An interval runs from the acknowledgement of the enqueue to the invocation of the operation that
         removed the element, or to NEVER.
 
-        Equal elements are matched so that the intervals are as short as possible. Among the copies whose enqueue
-        began before a dequeue completed, the dequeue removes the copy that was acknowledged first, because no
-        other choice leaves fewer behind. Among the copies that were removed, the first to enter may have left
-        with the first dequeue to begin, however late that dequeue completed.
+        If the same value was enqueued several times, its copies are matched with dequeues so that the intervals are
+        as short as possible. This takes two steps. First, each dequeue considers the copies whose enqueue began
+        before the dequeue completed. It removes the copy that was acknowledged first, because no other choice
+        leaves fewer copies behind. Second, the removed copies, in order of acknowledgement, are paired with the
+        dequeues, in order of invocation. That is valid because the first copy to enter may have left with the first
+        dequeue to begin, however late that dequeue completed.
         """
         found = []
         for value, ends in self.acked.items():

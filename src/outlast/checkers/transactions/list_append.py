@@ -34,10 +34,11 @@ class AppendHistory:
     """A list-append history with its version order and indexes.
 
     Attributes:
-        txn_of_mop: The transaction of each micro-operation.
-        writer_txn: The transaction that appended each version, or NOBODY if it failed or does not exist.
-        again: The micro-operations on keys that their transaction accesses more than once, sorted by
-            transaction, key and position.
+        txn_of_mop: The transaction of each micro-operation (one read or append within a transaction).
+        writer_txn: For each version of a list, the transaction whose append created it. It is NOBODY if that
+            transaction failed, or if no transaction appended the element.
+        again: The micro-operations whose transaction accesses the same key more than once. They are sorted by
+            transaction, then by key, then by position in the transaction.
     """
 
     txns: Txns
@@ -49,7 +50,7 @@ class AppendHistory:
 
     @classmethod
     def of(cls, txns: Txns) -> AppendHistory:
-        """Return a history with its version order. O(elements + m log m)."""
+        """Infer the order of each key's versions from ``txns``, and build the indexes. O(elements + m log m)."""
         txn_of_mop = txns.txn_of_mop()
         index = index_appends(txns)
         versions = version_order(txns, txn_of_mop, index)
@@ -77,9 +78,9 @@ class AppendHistory:
     def updates(self) -> tuple[I64, I64]:
         """Return the read-then-append pairs of the acknowledged transactions, as (reads, appends).
 
-        There is one pair for each transaction and key. The pair consists of the transaction's first append to the
-        key, and the shortest list that the transaction read from that key before the append. If the shortest read
-        saw the newest version, so did the other reads. O(m log m).
+        There is at most one pair for each transaction and key. It consists of the transaction's first append to the
+        key, and the shortest of the transaction's reads of that key before the append. The shortest read is enough:
+        if it saw the newest version, so did the longer reads. O(m log m).
         """
         txns, txn_of_mop = self.txns, self.txn_of_mop
         order = self.again[txns.known[self.again] & (txns.outcome[txn_of_mop[self.again]] == int(Outcome.OK))]
@@ -100,7 +101,8 @@ class AppendHistory:
     def add_dependencies(self, builder: GraphBuilder) -> None:
         """Add all ww, wr and rw edges. O(m log m)."""
         versions, writer = self.versions, self.writer_txn
-        happened = np.flatnonzero(writer != NOBODY)  # Skip failed appends, and link their neighbours.
+        # Skip failed appends, so that the appends before and after one are linked directly.
+        happened = np.flatnonzero(writer != NOBODY)
         wrote, key = writer[happened], versions.key[happened]
         adjacent = key[1:] == key[:-1]
         builder.add(wrote[:-1][adjacent], wrote[1:][adjacent], WW)
@@ -119,7 +121,11 @@ class AppendHistory:
         self._add_unread(builder, reads[saw_all])
 
     def _add_unread(self, builder: GraphBuilder, saw_all: I64) -> None:
-        """Order each append that was never read after its key's last version, and after the reads of that version."""
+        """Add the edges for the appends that no read saw.
+
+        Such an append comes after the last known version of its key (ww), and after every read of that version
+        (rw).
+        """
         txns, versions = self.txns, self.versions
         appends = np.flatnonzero(txns.is_write & (versions.of_append == NOBODY))
         appends = appends[txns.outcome[self.txn_of_mop[appends]] != int(Outcome.FAIL)]

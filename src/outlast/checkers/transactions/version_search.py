@@ -1,4 +1,4 @@
-"""Searches exhaustively for a version order under which the transactions could have run.
+"""Searches exhaustively for an order of each register's writes that explains what the transactions read.
 
 A read identifies the write that it saw, but not the order of a register's writes. If transaction R reads a
 version that transaction A wrote, then any other writer B of that register comes either before A, or after both A
@@ -6,9 +6,10 @@ and R. Whenever one option would create a cycle, the other is forced. This is re
 which is called saturation. The search then branches on a remaining choice, and backtracks if necessary. Each
 saturation pass takes O(reads · transactions / 64) time, and the branching is exponential in the worst case.
 
-Serializability requires that the dependencies have no cycle. Snapshot isolation allows only cycles with two
-consecutive anti-dependencies. To model that, each transaction has a second node, which anti-dependencies lead
-to and which only other edges leave.
+Serializability requires that the dependencies have no cycle. Snapshot isolation allows a cycle only if it has two
+consecutive anti-dependencies (edges from a reader to the writer of a later version). To model that, each
+transaction gets a second node in the graph. Anti-dependencies on the transaction lead to that node, and no
+anti-dependency leaves it, so a path cannot follow two of them in a row.
 
 Sources: Papadimitriou, "The Serializability of Concurrent Database Updates" (JACM 1979), polygraphs; Biswas
 and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019); Cerone and Gotsman,
@@ -29,7 +30,7 @@ INITIAL = -1
 
 @dataclass(frozen=True, slots=True)
 class Read:
-    """A read of ``key`` by the transaction ``reader``, which saw the version from ``writer``, or INITIAL."""
+    """A read of ``key`` by transaction ``reader``. ``writer`` is the transaction whose value it saw, or INITIAL."""
 
     reader: int
     key: int
@@ -54,8 +55,8 @@ class _Order:
     Attributes:
         after: For each node, the bit mask of the nodes that come after it.
         before: For each node, the bit mask of the nodes that come before it.
-        seen: For each read, the masks of its reader and writer at the time when the read was last processed, so
-            that unchanged reads can be skipped.
+        seen: For each read, a copy of its writer's ``after`` and ``before`` masks and its reader's ``before``
+            mask, taken when the search last processed that read. If they are unchanged, the read is skipped.
     """
 
     after: list[int]
@@ -210,12 +211,12 @@ class VersionSearch:
         return order.after[read.writer], order.before[read.reader], order.before[read.writer]
 
     def _after_write(self, order: _Order, read: Read) -> int:
-        """Return the bit mask of the other writers that must come after the version that was read."""
+        """Return the bit mask of the key's other writers that must come after the version that ``read`` saw."""
         after = order.after[read.writer]
         return (after | after >> self.count if self.snapshot else after) & self._others(read)
 
     def _before_read(self, order: _Order, read: Read) -> int:
-        """Return the bit mask of the other writers that cannot come after the read."""
+        """Return the bit mask of the key's other writers that cannot come after ``read``."""
         before = order.before[read.reader]
         if self.snapshot:
             before = before >> self.count | order.before[read.writer]
@@ -226,7 +227,11 @@ class VersionSearch:
         return self._masks.get(read.key, 0) & everyone & ~(1 << read.writer)
 
     def _open_choice(self, order: _Order) -> tuple[Read, int] | None:
-        """Return a read and another writer of its key that is still unordered relative to the version read, or None."""
+        """Return the next choice to branch on, or None if nothing is left to decide.
+
+        A choice is a read and another writer of the same key, where that writer is not yet ordered before or after
+        the writer whose value the read saw.
+        """
         for read in self.reads:
             if read.writer == INITIAL:
                 continue

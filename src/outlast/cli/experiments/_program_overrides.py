@@ -1,4 +1,4 @@
-"""Turns the program after ``--``, and its options, into the overrides of a drill."""
+"""Turns the user's program (the arguments after ``--``) and its options into ``--set`` overrides for a drill."""
 
 from __future__ import annotations
 

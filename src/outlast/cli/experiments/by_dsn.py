@@ -1,4 +1,4 @@
-"""The ``--dsn`` option of ``load``, ``drill`` and ``soak``, which attaches a cluster for one command."""
+"""The ``--dsn`` option of ``load``, ``drill`` and ``soak``. It attaches an existing cluster while the command runs."""
 
 from __future__ import annotations
 

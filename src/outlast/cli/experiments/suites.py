@@ -56,8 +56,8 @@ class SuiteOptions(RunOptions):
 class _TestPrinter:
     """Prints each test as it ends.
 
-    Skipped tests are held back until one test has run, because a suite that runs nothing is reported as an
-    error instead.
+    Skipped tests are not printed until some test has run. If every test is skipped, the command reports a single
+    error instead of the list.
     """
 
     def __init__(self) -> None:

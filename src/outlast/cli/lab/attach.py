@@ -300,7 +300,7 @@ def _is_file(source: str) -> bool:
 
 
 def _known(sources: Sequence[str]) -> AttachedSpec | None:
-    """Return the spec from a file or an attached lab, or None if the cluster must be discovered."""
+    """Return the spec that is saved in the named file or attached lab, or None if the cluster must be discovered."""
     (first, *more) = sources
     is_file = _is_file(first)
     is_lab = first in lookup.labs() and lookup.is_attached(first)

@@ -101,7 +101,8 @@ def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> Non
     with naming_next_steps(files, is_translating=False):
         stack = place(files)
     save(stack, directory)
-    note_gaps(stack)  # Call this only after saving, because it also lowers settings to fit this machine.
+    # note_gaps also lowers settings to fit the lab. Call it after saving, so that the files are saved unchanged.
+    note_gaps(stack)
     if as_json:
         differences: list[JSON] = [difference.to_document() for difference in stack.differences]
         print_json(
@@ -152,7 +153,7 @@ def _document(imported: Imported, out_file: str | None, text: str) -> dict[str, 
         "differences": [difference.to_document() for difference in imported.spec.differences],
         "cluster": to_document(imported.spec),
         "text": text,
-        "refused": None,  # always None: a refused cluster raises an error instead
+        "refused": None,  # always None, because a cluster that cannot be imported raises an error instead
         "notes": [
             {**_place(note.at), "action": note.action.value, "words": note.words} for note in imported.notes
         ],

@@ -37,7 +37,8 @@ def importer_of(source: Source, format_: str | None) -> Importer:
     if format_ is not None:
         return IMPORTERS[format_]
     kinds = _KIND.findall(source.text) if re.search(r"^apiVersion:", source.text, re.M) else []
-    # Remove a manifest's block scalars, so that it is not mistaken for one of the files that it embeds.
+    # A Kubernetes manifest may embed whole files, such as patroni.yml, as YAML block scalars. Remove them, so that
+    # the manifest is not mistaken for one of those files.
     outer = replace(source, text=_BLOCK_TEXT.sub(r"\1\2", source.text)) if kinds else source
     importer = next((candidate for candidate in by_rank() if _fits(candidate, outer)), None)
     if importer is None:

@@ -1,4 +1,4 @@
-"""Adds the diffs and steps of each remedy to an assessment, and writes its patch."""
+"""Adds to an assessment the file diffs and manual steps for each suggested fix, and writes ``fix.patch``."""
 
 from __future__ import annotations
 

@@ -23,17 +23,18 @@ WHAT: Final = "Further faults in a simulation"
 SECONDS_MIN: Final = 4.0
 """The shortest useful search, in seconds. A shorter search would spend all its time starting processes."""
 OVERRUN: Final = 1.25
-"""The multiple of its allotted time after which a search is cancelled."""
+"""A search is cancelled once it has run for its time budget multiplied by this factor."""
 PER_KIND_MAX: Final = 1
 """The maximum number of proposed drills for each kind of finding.
 
-It is low because each real run takes about a minute, and the verdict is already known by then.
+It is low because confirming a proposal on a real lab takes about a minute, and the assessment's standard drills
+have already decided the verdict by then.
 """
 
 
 @dataclass(slots=True)
 class Proposals:
-    """What a simulation adds to an assessment."""
+    """The results of a simulation for an assessment: drills to try on a real lab, warnings and untested cases."""
 
     suspects: list[tuple[FailureMode, Suspicion]] = field(default_factory=list)
     effort: SimulationEffort | None = None
@@ -55,7 +56,7 @@ async def propose(
     seconds: float,
     seed: int,
 ) -> Proposals:
-    """Search a simulated cluster for ``seconds``, and propose the failing drills that no standard failure covers.
+    """Search for failing drills in a simulation for ``seconds``, and propose those that are not in ``standard``.
 
     If the simulation itself fails, that is reported as a warning or an untested item, and the assessment continues.
     """

@@ -1,1 +1,1 @@
-"""Repeats and varies drills: campaigns, matrices, chaos, search, shrink and tune."""
+"""Runs drills many times with variations: campaigns, matrices, and the chaos, search, shrink and tune commands."""

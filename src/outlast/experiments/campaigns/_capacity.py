@@ -28,7 +28,10 @@ def cores(root: Path = _ROOT) -> float:
 
 
 class LoadMeter:
-    """Measures the total load on the usable cores, from all processes. Call ``busy_cores`` at least once a window."""
+    """Measures how busy the cores that this process may use are, counting the load from all processes.
+
+    Call ``busy_cores`` at least once every ``window_s`` seconds.
+    """
 
     def __init__(self, window_s: float) -> None:
         self._window_s = window_s
@@ -64,7 +67,7 @@ def free_bytes(root: Path = _ROOT) -> int:
 
 
 def _cgroups(controller: str, root: Path) -> Iterator[Path]:
-    """Yield the directories of this process's cgroup and its ancestors, in version 1 or 2."""
+    """Yield the directories of this process's cgroup and its ancestors. Both cgroup v1 and v2 are supported."""
     for line in _words(root / "proc/self/cgroup"):
         if (entry := re.fullmatch(r"\d+:([^:]*):/(.*)", line)) and controller in (
             entry[1] or controller

@@ -1,4 +1,7 @@
-"""Decides which drills of a suite are fast-forwarded. The others run in real time instead of being skipped."""
+"""Decides which drills of a suite are fast-forwarded, which means that they skip the failure detection timeout.
+
+A drill that cannot be fast-forwarded still runs, in real time.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from outlast.run.prepare import PlannedDrill, check_fast_forward, plan_drill
 
 
 def without_fast_forward(overrides: Sequence[str]) -> tuple[str, ...]:
-    """Return the overrides that are not about fast-forward."""
+    """Return the ``--set`` overrides, without those that set fast-forward."""
     return tuple(text for text in overrides if not text.startswith(f"{FAST_FORWARD}="))
 
 
@@ -35,5 +38,5 @@ def refusal(drill: DrillSpec, spec: ClusterSpec, expected: Expected | None) -> s
 
 
 def in_real_time(planned: PlannedDrill) -> PlannedDrill:
-    """Return a drill without fast-forward."""
+    """Plan the same drill again, with fast-forward turned off."""
     return plan_drill(replace(planned.drill, fast_forward=False), None)

@@ -33,7 +33,7 @@ class DiskFull(DiskFault):
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require dedicated disks, unless the hosts have their own root file systems (``HasSealedHosts``)."""
+        """Return why the fault is unavailable, or None. Hosts need dedicated disks or their own root file systems."""
         return None if isinstance(cluster, HasSealedHosts) else super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -59,7 +59,11 @@ class DiskFull(DiskFault):
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Detect that the ballast file is gone, or that the server has freed space on a completely full disk."""
+        """Return an ``End`` if the disk is no longer full although the fault has not been healed, or else None.
+
+        That happens if the file that filled the disk was deleted. If ``left_bytes`` is 0, it also happens if the
+        server has freed more than ``ROOM_BYTES``.
+        """
         (target,) = injection.targets
         folder = _folder(cluster, injection, target)
         if (disk := cluster.lab.hosts[target].disk) and disk.is_stopped:

@@ -43,7 +43,7 @@ class HostPowerOff(Fault):
         return Effect(True, f"{', '.join(injection.targets)}: unreachable")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Report that the fault ended early (``LEAKED``) if the host is on again."""
+        """Return an ``End`` if the host is on again although the fault has not been healed, or else None."""
         return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -1,4 +1,4 @@
-"""The fast path for Jepsen's events in EDN and JSON. It converts the text to event columns, one chunk at a time.
+"""A fast reader for Jepsen histories in EDN and JSON. It converts the text to columns of events, chunk by chunk.
 
 Each record is reduced to a *skeleton*, which is its text without the integers (see ``skeletons.py``). Each
 distinct skeleton is parsed only once, into an event template called a *shape* (see ``shapes.py``). A record whose
@@ -40,12 +40,12 @@ class Syntax:
     Attributes:
         is_json: True for JSON, and False for EDN.
         opening: Matches the text up to and including the bracket that encloses all events, if there is one.
-        records: Parses a text that ends in a brace. Its second argument is whether the file has an enclosing
-            bracket. It returns each form with the number of line breaks before it, and raises HistoryError
-            unless the brace ends the last form.
-        ending: Parses the rest of the file. It takes the opening, the remaining text, the line on which that
-            text begins, and the file name. It yields each form with its line, and raises the same errors as
-            the general reader.
+        records: Parses a piece of the file that ends in ``}``. Its second argument is whether a bracket encloses
+            all of the file's events. It returns each top-level value with the number of line breaks before it. It
+            raises HistoryError unless the final ``}`` completes a top-level value.
+        ending: Parses the rest of the file. It takes the text that ``opening`` matched, the remaining text, the
+            line on which the remaining text begins, and the file name. It yields each top-level value with its
+            line, and raises the same errors as ``general``.
         general: The general reader, which parses an entire file without the fast path.
     """
 
@@ -93,8 +93,9 @@ def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
             columns.add_form(form, line)
     except HistoryError as error:
         if syntax.is_json and not isinstance(error, ReadingTimeoutError):
-            # The general JSON reader streams, so it would report an error in an earlier event first. Pair the
-            # events so far to raise any such error.
+            # The general JSON reader checks each event as it reads it, so it would report an invalid earlier event
+            # before this syntax error. To raise the same error, pair the invocations and completions read so far,
+            # which checks those events.
             paired(columns)
         raise
     return paired(columns)
@@ -109,14 +110,15 @@ def _decoded(text: bytes) -> str:
 
 
 class _RecordReader(dict[bytes, int]):
-    """Reads records into columns.
+    """Parses the records of a history file, and appends their events to ``columns``.
 
     As a dict, the reader is a cache that maps each skeleton (a record's text without its integers) to its row in
     ``table``. A row is computed the first time that its skeleton occurs.
 
     Attributes:
-        table: Five integers per skeleton: its size in bytes, its number of slots, its number of line breaks,
-            the number of line breaks before its event, and its shape.
+        table: Five integers for each skeleton: its size in bytes, the number of integers that were cut out of it,
+            its number of line breaks, the number of line breaks before its event begins, and the number of its
+            parsed event template (``_NO_SHAPE`` if it has none).
         line: The line on which the unread text begins.
     """
 
@@ -161,9 +163,10 @@ class _RecordReader(dict[bytes, int]):
         return text[offset[done] :]
 
     def _take_odd(self, text: bytes, offset: I64, first: int, line: int) -> int:
-        """Parse a record with the general reader, joining it with the following records until the text parses.
+        """Parse the record at index ``first`` with the full parser, because the fast path has no template for it.
 
-        Return the index of the next unread record, or ``first`` if nothing parsed.
+        If the record does not parse on its own, the following records are appended until the text parses. Return
+        the index of the next unread record, or ``first`` if nothing parsed.
         """
         end, last = first, len(offset) - 1
         while end < last:

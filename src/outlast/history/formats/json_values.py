@@ -43,7 +43,7 @@ def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tup
 
 
 class _Text:
-    """A buffer of text that has been read from the stream. ``at`` is the next character, and ``line`` its line."""
+    """A buffer of text from the stream. ``at`` indexes the next unread character, and ``line`` is its line number."""
 
     def __init__(self, stream: TextIO, file: str | None, line: int) -> None:
         self.stream, self.file = stream, file

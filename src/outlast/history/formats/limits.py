@@ -15,11 +15,11 @@ from outlast.clock import now_ns
 from outlast.errors import HistoryError
 
 DEFAULT_MAX_BYTES: Final = 1 << 30
-"""The default limit on a history's uncompressed size. It fits about six million register operations from Jepsen."""
+"""The default limit on a history's uncompressed size: enough for about six million Jepsen register operations."""
 
 
 class ReadingTimeoutError(HistoryError):
-    """The deadline passed before the history was read."""
+    """Raised if the deadline passes before a history has been read completely."""
 
     exit_code = 2
 

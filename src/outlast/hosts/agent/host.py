@@ -1,4 +1,7 @@
-"""The base class for hosts that are controlled through an agent. Each runtime adds power, link and disk control."""
+"""The base class for lab hosts that are controlled through an agent, a process that runs inside the host.
+
+The subclass for each runtime (network namespaces or Docker) adds control of power, network link and disk.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,8 @@ _ENDING: Final = (signals.SIGTERM, signals.SIGINT, signals.SIGQUIT, signals.SIGK
 class AgentHost(Programs):
     """A host whose agent listens on a socket in the host's directory.
 
-    Programs that run inside a host use this class directly. It cannot change the power state or network link.
+    Code that runs inside a host uses this class directly, without a subclass. Its ``power_on``, ``power_off`` and
+    ``plug`` methods then raise HostError.
     """
 
     image: str | None = None

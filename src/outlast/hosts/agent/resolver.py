@@ -1,4 +1,4 @@
-"""Makes a host use its own hosts and resolv.conf files instead of the machine's. Runs after each boot."""
+"""Makes a lab host use its own /etc/hosts and /etc/resolv.conf instead of the machine's. Runs after each boot."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ RESOLV_CONF: Final = "etc/resolv.conf"
 
 
 def main() -> None:
-    """Bind-mount the host's own hosts and resolv.conf files over those in /etc, in its mount namespace only.
+    """Bind-mount the lab host's own files over /etc/hosts and /etc/resolv.conf, in its mount namespace only.
 
     The current directory must be the host's directory.
     """

@@ -52,7 +52,8 @@ class MachineAccess:
     """Describes how to run a command on a remote machine.
 
     Attributes:
-        via: ``ssh://USER@HOST:PORT``, ``docker://CONTAINER``, or arguments to put in front of the command.
+        via: How to reach the machine: ``ssh://USER@HOST:PORT``, ``docker://CONTAINER``, or a list of arguments to
+            put in front of each command, such as a ``kubectl exec`` command line.
     """
 
     via: str | Sequence[str]
@@ -166,7 +167,7 @@ class CarriedAgent:
     async def close(self) -> str:
         """Close the connection, which makes the agent undo any remaining faults and exit.
 
-        Returns the end of the transport's error output.
+        Returns the end of the error output of the command that ran the agent, such as ssh or docker exec.
         """
         self._input.close()
         await asyncio.wait([self._listener, self._errors], timeout=scaled(remote_agent.WAIT_S))
@@ -203,9 +204,8 @@ class CarriedAgent:
         async for line in output:
             if self._heart is None:
                 self._last_line = line  # docker exec reports its errors on stdout
-            with contextlib.suppress(
-                ValueError, TypeError, KeyError
-            ):  # ignore a login script's output, or a reply that arrived too late
+            # Ignore a login script's output, or a reply that arrived too late.
+            with contextlib.suppress(ValueError, TypeError, KeyError):
                 greets = line.strip() == remote_agent.GREETING.encode()
                 number, error, result = (0, None, None) if greets else json.loads(line)
                 self._replies[number].set_result((error, result))

@@ -47,7 +47,8 @@ class ContainerPlan:
     Attributes:
         folder: The directory that holds the agent's socket. It is mounted writable.
         writable: Other directories to mount writable.
-        role: "lab" for the lab's own container, or "" for a host.
+        role: "lab" for the lab's control container, of which there is one for each lab, or "" for the container of
+            a host.
         ports: A mapping from each container port to the port on the machine at which Docker publishes it.
         followed: Directories whose submounts, both present and future, are visible in the container.
         has_own_files: Whether the image contains its own programs. False for the default, empty image, into

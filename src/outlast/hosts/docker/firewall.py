@@ -27,7 +27,7 @@ ACCEPT_BRIDGED: Final = "FORWARD -i br-+ -o br-+ -m physdev --physdev-is-bridged
 
 
 async def require_traffic(lab: Lab, name: str, address: str) -> None:
-    """Raise UnavailableError unless the lab's own container can connect to a host's running container."""
+    """Raise UnavailableError unless the lab's control container can connect to the running host at ``address``."""
     host = RemoteHost(name, address, lab.folder / "hosts" / name / INIT_SOCKET)
     listener, _is_free = await asyncio.to_thread(host.open_receiver, 0, stream=True)
     with listener:
@@ -48,7 +48,7 @@ async def require_traffic(lab: Lab, name: str, address: str) -> None:
 
 
 def dropping_programs() -> list[str]:
-    """Return the paths of the iptables programs, one for each backend, whose FORWARD policy is DROP."""
+    """Return the path of each iptables variant (nftables or legacy) whose FORWARD chain has the policy DROP."""
     path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     names = ["iptables-nft" if shutil.which("iptables-nft", path=path) else "iptables"]
     with contextlib.suppress(OSError):

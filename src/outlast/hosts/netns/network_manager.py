@@ -1,7 +1,8 @@
-"""The network helper process ("wires") of a namespace lab. It manages the bridge and each host's veth pair.
+"""The helper process ("wires" in the code) that manages the bridge and veth pairs of a network-namespace lab.
 
-Network faults are applied by bridge_rules.py. This is a separate process so that the init processes contain
-no netlink code. It enters a host's network namespace when necessary, and then returns to the lab's.
+It also applies network faults, using bridge_rules.py. It is a separate process so that the init processes of the
+lab and its hosts need no netlink code. It runs in the lab's network namespace, and enters a host's namespace only
+briefly when necessary.
 """
 
 from __future__ import annotations

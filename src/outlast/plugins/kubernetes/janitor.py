@@ -30,7 +30,7 @@ from outlast.hosts.state import state_folder
 from outlast.timeout_scaling import scaled
 
 LOG_NAME: Final = "janitor.log"
-"""The file in the state directory where janitors log what they undid and what they failed to undo."""
+"""The file, in Outlast's state directory, in which the cleanup process logs what it undid and failed to undo."""
 COMMAND_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_S: Final = 10.0
 
@@ -38,7 +38,7 @@ _PROGRAM: Final = Path(__file__).with_name("janitor_process.py")
 
 
 class _Journal:
-    """The registered commands, and the pipe to the janitor that holds a copy of them."""
+    """The registered undo commands, and the pipe to the janitor: the process that runs them if Outlast dies."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -113,7 +113,8 @@ def register(what: str, argv: Sequence[str], *, done_if: str = "", timeout_s: fl
 
     Args:
         what: A description for the log, such as "uncordon node-2".
-        argv: The command, with the pinned context and namespace. It must not contain a secret.
+        argv: The command. A kubectl command must name its context and namespace explicitly. It must not contain a
+            secret.
         done_if: A regular expression. A failure whose stderr matches it means that nothing is left to undo.
         timeout_s: The timeout of one attempt. The default is 30 s.
 

@@ -1,4 +1,7 @@
-"""Starts the relay's pod, and deletes it however Outlast ends."""
+"""Starts the relay pod, through which Outlast tunnels its connections into a Kubernetes cluster.
+
+The pod is deleted afterwards, even if Outlast is killed.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,11 @@ LOG: Final = logging.getLogger(__name__)
 
 START_TIMEOUT_S: Final = 45.0
 PULL_PATIENCE_S: Final = 5.0
-"""How long to wait for the database image on a node without a database pod, before trying a node that has it."""
+"""How long the relay pod may take to start on a Kubernetes node that may have to pull its image.
+
+By default, the relay uses the database's image. After this time, it is started again on a node that runs a database
+pod, because such a node already has the image.
+"""
 SCHEDULE_TIMEOUT_S: Final = 10.0
 DELETE_TIMEOUT_S: Final = 8.0
 
@@ -53,18 +60,20 @@ exec 3<&0
 """
 """A shell script that deletes the relay pod by running its arguments, with retries.
 
-It waits for a line of input; the line "dismiss" cancels the deletion. End of input means that Outlast was
-killed, perhaps while it was creating the pod, so the script deletes twice with a pause in between. It runs as
-an orphan, so that it survives if Outlast's descendants are killed.
+The script first waits for a line of input. The line "dismiss" cancels the deletion, and any other line starts it.
+End of input means that Outlast was killed, perhaps while the pod was still being created, so the script then
+deletes twice with a pause in between. The script runs as an orphan process, so that it survives if Outlast's
+descendants are killed.
 """
 
 
 class RelayStartError(UnavailableError):
-    """The relay pod did not start.
+    """Raised if the relay pod does not start.
 
     Attributes:
-        lacks_python: The image has no suitable Python, so another node would not help.
-        silent_node: The node whose kubelet never started the pod, if another node is available.
+        lacks_python: Whether the image has no suitable Python, in which case another node would not help.
+        silent_node: The Kubernetes node whose kubelet never started the pod, or "". It is set only if there is
+            another node to try.
     """
 
     def __init__(
@@ -209,7 +218,8 @@ class RelayPod:
 
 async def delete_ended_relays(kubectl: Kubectl) -> None:
     """Delete the relay pods that have exited by themselves, for example after a laptop lost its network."""
-    with contextlib.suppress(KubectlError):  # the relay's own start reports what is wrong
+    # Ignore errors here. If Kubernetes cannot be used, starting the new relay pod fails and reports why.
+    with contextlib.suppress(KubectlError):
         selectors = (f"--selector={RELAY_LABEL}=true", "--field-selector=status.phase=Succeeded")
         await kubectl.run("delete", "pods", *selectors, "--wait=false")
 
@@ -221,7 +231,7 @@ def _has_fallback_nodes(plan: RelayPlan) -> bool:
 def _is_on_silent_node(pod: Pod, plan: RelayPlan) -> bool:
     """Return whether the pod's kubelet has reported nothing, and another database node is available.
 
-    The scheduler keeps using a dead node for most of a minute.
+    This suggests a dead node, on which the scheduler keeps placing pods for most of a minute.
     """
     is_taken_up = "containerStatuses" in pod.document["status"] or pod.phase != "Pending"
     return bool(pod.node and not is_taken_up and plan.database_nodes - {pod.node})

@@ -1,6 +1,6 @@
-"""Makes the janitor drop the workload's schema and role if Outlast dies.
+"""Drops the workload's schema and role from an attached cluster if Outlast dies before it can do so.
 
-The janitor runs this module with the lab's name as its argument.
+The janitor, a detached cleanup process (see ``janitor.py``), runs this module with the lab's name as its argument.
 """
 
 from __future__ import annotations
@@ -20,13 +20,17 @@ from outlast.plugins.kubernetes import janitor
 from outlast.timeout_scaling import scaled
 
 PRIMARY_WAIT_S: Final = 60.0
-"""How long one attempt waits for a primary. The janitor retries for as long as a failover may take."""
+"""How long one attempt to drop the schema waits for a primary. Failed attempts are retried, to outlast a failover."""
 ATTEMPT_S: Final = 180.0
 
 
 @contextlib.asynccontextmanager
 async def schema_guarded(cluster: AttachedServers) -> AsyncIterator[None]:
-    """Make the janitor drop the schema if this process dies within a with block, or if the schema remains after it."""
+    """Arrange for the janitor (the detached cleanup process) to drop the schema if this process fails to.
+
+    The janitor acts if this process dies inside the ``with`` block. If the schema still exists when the block ends,
+    the janitor drops it when this process exits.
+    """
     undo = janitor.register(
         f"drop the schema {LOAD_NAME} of {cluster.lab.name}",
         [sys.executable, "-P", "-m", "outlast.plugins.kubernetes.schema_janitor", cluster.lab.name],
@@ -40,7 +44,10 @@ async def schema_guarded(cluster: AttachedServers) -> AsyncIterator[None]:
 
 
 async def _drop_schema(lab: str) -> None:
-    """Drop the schema, unless another command is using the lab. That command drops it when it ends."""
+    """Drop the workload's schema, if it still exists.
+
+    Raises UnavailableError if another command is using the lab. That command drops the schema when it ends.
+    """
 
     folder = lookup.lab_folder(lab)
     if not (folder / SCHEMA_NOTE).exists():

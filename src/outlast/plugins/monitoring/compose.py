@@ -130,9 +130,8 @@ def _modules(root: Path, system: str) -> list[Path]:
         raise HarnessError(f"cannot import the exporter: {done.stderr.strip()}")
     places = map(Path, done.stdout.splitlines())
     own = [place for place in places if place.is_relative_to(root / "outlast")]
-    return own + [
-        stub for place in own if (stub := place.with_suffix(".pyi")).exists()
-    ]  # include .pyi stubs, because the SDK package reads its stub at run time
+    # Include .pyi stubs, because outlast.sdk reads its stub at run time.
+    return own + [stub for place in own if (stub := place.with_suffix(".pyi")).exists()]
 
 
 def _grafana(service: ServiceSpec) -> Container:

@@ -42,7 +42,8 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
         lines += [f"*:*:*:{user}:{cluster.credentials.password(user)}" for user in told.probe_users]
         await host.put(credentials.PASSFILE, "".join(f"{line}\n" for line in lines).encode())
         await host.put(postgres_exporter.PASSWORD_FILE, password.encode())
-        # create the pointer file: a run records its directory there only if the file exists
+        # Create the empty file through which the exporter finds the current run. A run writes the path of its
+        # directory into this file, but only if the file already exists.
         await host.put(POINTER, b"")
     if PROCESS not in running:
         path = await host.put(config.FILE, told.to_json())

@@ -29,8 +29,9 @@ class PatroniFeature:
     """A Patroni feature and the first release that has it.
 
     Attributes:
-        marker: A string in the source code of pre-release builds that have the feature. The version cannot
-            identify them, because the main branch carries the number of the last release.
+        marker: For an unreleased feature, a string that occurs in Patroni's source code only if the build has the
+            feature. The version number cannot show this, because Patroni's main branch keeps the number of the last
+            release.
     """
 
     what: str
@@ -61,7 +62,7 @@ STALE_SLOTS_DROPPED: Final = PatroniFeature(
 def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
     """Raise UnavailableError unless the cluster's Patroni has these features.
 
-    A user's own build is run once to get its version.
+    If the user supplied a Patroni executable, it is run once with ``--version``.
     """
     for feature in features:
         program = own_program(spec, "patroni")

@@ -1,4 +1,4 @@
-"""TLS for the REST API of an attached Patroni: which certificates are used, and what a failure means."""
+"""TLS for Patroni's REST API on an attached cluster: chooses the certificates, and explains TLS failures."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ _WRONG_NAME: Final = (62, 64)
 def tls_context(given: ApiTls) -> ssl.SSLContext:
     """Return a TLS context for the given files. Raises ConfigError.
 
-    Files that were not given are taken from patronictl's environment variables.
+    Without a CA file, patronictl's ``PATRONI_CTL_CACERT`` variable is used. If neither a client certificate nor a
+    key is given, both come from patronictl's variables too.
     """
     ca, cert, key, password = (
         os.environ.get(f"PATRONI_CTL_{name}", "")
@@ -44,8 +45,8 @@ def is_tls_failure(error: BaseException | None) -> bool:
 def _is_hang_up(error: BaseException | None) -> bool:
     """Return whether the peer closed the connection.
 
-    With TLS 1.3, a server rejects a client certificate after the client's handshake has finished, and the
-    alert may be lost in the connection reset.
+    That can be a TLS failure. With TLS 1.3, a server rejects a client certificate only after the client's handshake
+    has finished, and the client may then see a connection reset instead of the TLS alert.
     """
     return isinstance(error, ConnectionResetError | BrokenPipeError) or (
         isinstance(error, ConnectionError) and isinstance(error.__cause__, EOFError)

@@ -20,7 +20,7 @@ from outlast.systems.base import OutageModel
 FORMATION: Final = "default"
 GROUP: Final = 0
 MONITOR_USER: Final = "autoctl_node"
-"""The role with which the keepers and Outlast connect to the monitor."""
+"""The role with which Outlast and the keepers (each node's pg_autoctl process) connect to the monitor."""
 
 REPLICATOR: Final = "pgautofailover_replicator"
 HEALTH_USER: Final = "pgautofailover_monitor"
@@ -43,7 +43,10 @@ PRIORITY_DEFAULT: Final = 50
 MARGIN_S: Final = 7.0  # 5 s for the state transitions, and 2 s for a client's connect timeout
 
 OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1}
-"""The settings that Outlast adds. ``mend_fast_forward: 0`` disables the workaround in ``fast_forward_fix.py``."""
+"""The defaults of the settings that belong to Outlast, not to pg_auto_failover.
+
+``mend_fast_forward: 0`` disables the workaround for a promotion bug in pg_autoctl (see ``fast_forward_fix.py``).
+"""
 
 FAST: Final[Mapping[str, int]] = {
     "health_check_period": 500,
@@ -79,10 +82,11 @@ primary during that time. See ``TCP_USER_TIMEOUT`` in tcp(7).
 FAST_PARAMETERS: Final[Mapping[str, str]] = {"wal_sender_timeout": "5s"}
 """The server parameters of the ``fast`` profile. Do not shorten ``wal_sender_timeout``.
 
-An isolated primary demotes itself once no standby is connected, but only if a standby was still connected at
-the keeper's first check after it lost the monitor. That check comes 2 to 3 s after the partition starts. With
-a shorter timeout, the node stays primary forever. The same happens with a small ``tcp_retries2``, which
-closes the standbys' connections as early as the monitor's.
+An isolated primary demotes itself once no standby is connected. But it does so only if a standby still counted as
+connected when pg_autoctl first checked after losing the monitor, 2 to 3 s into the partition. With a shorter
+``wal_sender_timeout``, the standbys are gone before that check, so the node stays primary forever. A small
+``tcp_retries2`` has the same effect, because the standbys' connections then close as early as the connection to the
+monitor.
 """
 
 
@@ -137,7 +141,7 @@ def illegal(spec: ClusterSpec) -> str:
 
 
 def voters(spec: ClusterSpec) -> list[NodeSpec]:
-    """Return the nodes that take part in the write quorum."""
+    """Return the nodes that can be synchronous standbys (``replication-quorum true``), including the primary."""
     return [] if spec.sync == "off" else [node for node in spec.nodes if node.role != "read-only"]
 
 
@@ -145,9 +149,9 @@ def number_sync_standbys(spec: ClusterSpec) -> int:
     """Return the formation's ``number-sync-standbys``.
 
     With 0, commits wait for one standby as long as one is healthy. With a higher number, commits always wait
-    for that many standbys, and block if fewer are left. Any standby in the quorum counts, so ``quorum`` and
-    ``strict`` are the same. With ``sync: off``, every node has ``replication-quorum false``, and commits do
-    not wait.
+    for that many standbys, and block if fewer are left. An acknowledgement from any standby in the quorum
+    counts, so ``sync: quorum`` and ``sync: strict`` behave the same. With ``sync: off``, every node has
+    ``replication-quorum false``, and commits do not wait.
     """
     return spec.sync_standbys if spec.sync in ("strict", "quorum") else 0
 

@@ -1,7 +1,8 @@
-"""The protocol for requests to the agents, which the code calls orders.
+"""The protocol for requests to the agent that Outlast runs on the hosts of a Pgpool-II cluster.
 
-Each connection carries one JSON line, ``{"token": …, "do": …}``, and one line in response. Requests travel
-over the lab's network, so a partition blocks them as it would block SSH.
+The code calls a request an "order". Each connection carries one JSON line, ``{"token": …, "do": …}``, and one line
+in response. Requests travel over the lab's network, so a partition blocks them, just as it would block the SSH
+commands that Pgpool-II's failover scripts normally use.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from outlast.errors import OutlastError
 from outlast.hosts import certificates
 
 CONFIG: Final = "failover.json"
-"""A file on every host that holds the shared token, the nodes, and the other balancers' addresses."""
+"""A file on every host. It holds the shared token, the nodes, and the other Pgpool-II instances' addresses."""
 PORT: Final = 5999
 CONNECT_TIMEOUT_S: Final = 1.0
 LINE_BYTES_MAX: Final = 65536
@@ -28,7 +29,7 @@ Obey = Callable[[Mapping[str, Any]], Awaitable[Mapping[str, object]]]
 
 
 class CommandError(Exception):
-    """A command failed. The message goes to the log."""
+    """Raised if a failover command, or its request to an agent, fails. The message is written to the log."""
 
 
 def read_config(folder: Path) -> dict[str, Any]:

@@ -55,9 +55,12 @@ class BalancerProcess:
         ]
 
     async def pcp_listener(self) -> int | None:
-        """Return the PID of the PCP listener, or None. This works only on the balancer's own host."""
-        # Take the first match. A newly forked worker briefly has the listener's title, but comes later in the
-        # list.
+        """Return the PID of the process that accepts PCP (Pgpool-II's admin protocol) connections, or None.
+
+        This reads /proc, so it works only if it is called on the host that runs this Pgpool-II.
+        """
+        # Take the first match. A worker that the listener has just forked briefly has the same process title, but
+        # it comes later in the list.
         return next((pid for pid in await self.pids() if b"PCP: wait for connection" in _title(pid)), None)
 
     async def start(self, conf: str = settings.CONF) -> None:
@@ -111,13 +114,13 @@ class BalancerProcess:
         await self.start(settings.CONF if watchdog else settings.ALONE_CONF)
 
     def has_peers(self) -> bool:
-        """Return whether the cluster has other balancers."""
+        """Return whether the cluster has other Pgpool-II instances."""
         return bool(agent_protocol.read_config(self._host.folder)["peers"])
 
     async def rotate_log(self) -> str:
         """Rotate the log without losing a line, and return the path to which the old log was renamed.
 
-        The log collector reopens its file on SIGUSR1. Call this on the balancer's own host. Raises
+        The log collector reopens its file on SIGUSR1. Call this on the host that runs Pgpool-II. Raises
         ClusterError on failure.
         """
         collectors = [pid for pid in await self.pids() if b"PgpoolLogger" in _title(pid)]

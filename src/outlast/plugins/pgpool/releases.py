@@ -1,4 +1,7 @@
-"""Differences between Pgpool-II releases. Names are translated, because a release ignores unknown settings."""
+"""Handles the differences between Pgpool-II releases.
+
+Renamed settings must be translated, because Pgpool-II ignores a setting whose name it does not know.
+"""
 
 from __future__ import annotations
 

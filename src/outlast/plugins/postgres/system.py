@@ -42,16 +42,20 @@ if TYPE_CHECKING:
     from outlast.plugins.postgres.remedies import RemedyCatalog
 
 ProgramDefaults = dict[tuple[str, ...], tuple[str | int | bool, str]]
-"""Maps a key in the cluster file to the real program's default, and to a phrase such as "PostgreSQL's default"."""
+"""Maps a key in the cluster file to the program's own default value and a label for reports.
+
+An example of a label is "PostgreSQL's default".
+"""
 
 
 class PostgresSystem(System[ClusterT]):
     """The base class of a PostgreSQL manager.
 
     Attributes:
-        needs_extension: Whether its servers need an extension that a fetched PostgreSQL lacks.
-        failure_catalog: The class that lists the failures of an assessment.
-        remedy_catalog: The class that lists the remedies for a finding.
+        needs_extension: Whether the manager needs a PostgreSQL extension that the builds which Outlast downloads do
+            not include.
+        failure_catalog: The class that lists the failure scenarios that an assessment tests.
+        remedy_catalog: The class that lists the setting changes that may fix a finding of an assessment.
         replication_mode: Returns how a cluster's commits wait for its standbys.
     """
 
@@ -67,7 +71,11 @@ class PostgresSystem(System[ClusterT]):
     remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
     replication_mode = on_demand(".replication_mode:stated_mode")
     _deployed_cluster: type[DeployedCluster] = on_demand("._deployed.cluster:DeployedCluster")
-    """The class that converts the user's unmodified files into cluster specs for the failure and remedy catalogs."""
+    """The class that translates the user's own deployment files into cluster specs.
+
+    It is needed when a lab runs those files unmodified, because ``failure_catalog`` and ``remedy_catalog`` take a
+    spec.
+    """
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
@@ -86,7 +94,8 @@ class PostgresSystem(System[ClusterT]):
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
         spec = with_extensions(spec, places := check_data(spec))
         if spec.backup and EXTENSIONS.of(spec) and self.is_installed(spec):
-            # Pick the version first: pgBackRest limits the choice, and the extensions are needed for that version.
+            # Choose the PostgreSQL version first. pgBackRest supports only some versions, and the extensions must
+            # then be provided for the chosen one.
             spec = replace(spec, version=backup.with_archive(spec, folder).version)
         provided = spec if self.needs_extension else await provide_postgres(spec, progress)
         prepared = backup.with_archive(provided, folder)
@@ -114,7 +123,8 @@ class PostgresSystem(System[ClusterT]):
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Create the backup repository and load the dataset."""
-        lab_build(cluster.lab)  # Cache the build now, so that psql starts quickly.
+        # Look up and cache the lab's PostgreSQL installation now, so that `outlast psql` starts quickly later.
+        lab_build(cluster.lab)
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
 

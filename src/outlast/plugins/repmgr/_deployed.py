@@ -23,8 +23,8 @@ _PRIORITY_MAX: Final = 100
 class DeployedRepmgr(DeployedCluster):
     """The user's repmgr deployment, expressed as the settings of a cluster file.
 
-    Each failure detection setting takes its highest value among the nodes, because any node may be the one
-    that notices a failure.
+    For ``monitor_interval_secs``, ``reconnect_attempts`` and ``reconnect_interval``, the highest value among the
+    nodes is used, because any node may be the one that notices a failure.
     """
 
     @cached_property
@@ -32,7 +32,7 @@ class DeployedRepmgr(DeployedCluster):
         return {service.host.name: RepmgrNode.of(service) for service in self.deployment.running("repmgrd")}
 
     def is_node(self, host: str) -> bool:
-        """Return whether a host is a data node. A witness is not."""
+        """Return whether a host is a data node, as opposed to a repmgr witness server, which holds no data."""
         return host not in self._nodes or not self._nodes[host].is_witness
 
     def node_keys(self, host: str) -> dict[str, Any]:

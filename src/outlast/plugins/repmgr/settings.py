@@ -19,7 +19,7 @@ from outlast.plugins.repmgr.section import REPMGR
 from outlast.sdk import ClusterSpec, NodeSpec, OutageModel, ServiceSpec, UnavailableError, did_you_mean
 
 Member = NodeSpec | ServiceSpec
-"""A node or the witness."""
+"""A data node, or repmgr's witness server, which takes part in elections but holds no data."""
 
 USER: Final = "repmgr"
 DATABASE: Final = "repmgr"
@@ -32,7 +32,7 @@ CONF: Final = "repmgr.conf"
 SERVER_CONF: Final = "server.conf"
 """The file with a server's parameters. It is outside the data directory, which rewinds and clones overwrite."""
 FENCED: Final = "fenced"
-"""The file that marks a former primary which is stopped until it can rejoin."""
+"""The name of a marker file. It shows that a former primary was fenced, and stays stopped until it can rejoin."""
 
 CONNECT_TIMEOUT_S: Final = 2
 """The connection timeout, in seconds, that repmgr applies if a conninfo has no ``connect_timeout``."""
@@ -199,12 +199,15 @@ def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
 
 
 def rejoin_delay_s(spec: ClusterSpec) -> int:
-    """Return how long the simulated operator waits before it rejoins a former primary."""
+    """Return how long Outlast waits before it rejoins a former primary, which with repmgr is a person's job."""
     return int(REPMGR.of(spec).get("rejoin_delay", 0))
 
 
 def fence_delay_s(spec: ClusterSpec) -> int:
-    """Return the longest delay between losing too many standbys and repmgrd's fencing command, or 0 if none is set."""
+    """Return the longest time from a primary's loss of too many standbys until repmgrd runs the fencing command.
+
+    The result is 0 if no fencing command (``child_nodes_disconnect_command``) is set.
+    """
     values = _effective(spec)
     if not values["child_nodes_disconnect_command"]:
         return 0
@@ -225,7 +228,8 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
         command = fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
-        # The marker file is not part of the fencing. It shows the simulated operator which node to rejoin.
+        # The marker file is not needed for fencing. It tells Outlast which node to rejoin later, as an operator
+        # would.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
         name: pg.text(value) for name, value in values.items() if name not in ("rejoin_delay", "conninfo")
@@ -265,8 +269,8 @@ def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
 def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     install = find(spec.version, pg.postgres_origin(spec))
     repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
-    # The witness gets the primary's location, because standbys in other locations are promoted only if they
-    # can reach a node there.
+    # Put the witness server in the primary's ``location``. repmgr promotes a standby in another location only if
+    # that standby can still reach a node in the primary's location.
     placed = member if isinstance(member, NodeSpec) else spec.primary()
     return {
         "node_id": str(node_id(spec, member)),

@@ -28,10 +28,10 @@ from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
 
 LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45
-"""The maximum number of lines in the summary. With the lines that are printed around the patch, the total is 50."""
+"""The maximum number of lines in the summary. The command prints up to five more around the suggested patch."""
 _SIMULATED_ITEMS_MAX: Final = 2
 _CHANGE_LINES_FACTOR: Final = 3
-"""The recommended change and its cost may each use this many times as many lines as a list item."""
+"""The line limit for the recommended change, and for its cost, as a multiple of the limit for a list item."""
 _BULLET: Final = ("   - ", "dim")
 
 
@@ -189,10 +189,9 @@ class SummaryScreen:
         return items
 
     def _limits(self) -> None:
-        """Add the warnings and the untested cases. If the verdict is ``fail``, only count them.
+        """Add the warnings and the untested cases. If the verdict is ``fail`` or there is no room, only count them.
 
-        They matter more for other verdicts, because they explain an ``unknown`` and limit the meaning of a
-        ``pass``.
+        They matter less after a failure. For the other verdicts, they explain an ``unknown`` or qualify a ``pass``.
         """
         assessment = self._assessment
         items_max = {"fail": 0, "pass": self._room.remarks, "unknown": self._room.items}[assessment.verdict]

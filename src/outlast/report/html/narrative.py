@@ -55,7 +55,11 @@ CONSENSUS_ROLES: Final = RoleNames("leader", "follower", "term")
 
 
 def gaps(history: History) -> dict[str, Gap]:
-    """Return the longest outage of each workload, except those without a final read or an acknowledged write."""
+    """Return the longest outage of each workload, by name.
+
+    A workload is omitted if its data was not read back at the end of the run, or if none of its writes was
+    acknowledged.
+    """
     names = [name for name in history.ops.f_names if final_values(history, name) is not None]
     return {name: longest_gap(history, name) for name in names if acks_of(history, name).any()}
 
@@ -218,10 +222,10 @@ def _change(node: str, before: Stretch, now: Stretch, led: int, names: RoleNames
 
 
 def _followers(history: History, end_s: float, names: RoleNames) -> Iterator[NarrativeEvent]:
-    """Yield one event for each timeline, which names the standbys that switched to that timeline.
+    """Yield one event for each timeline that standbys switched to. The event names those standbys.
 
-    A disconnected standby reports the timeline of its last restartpoint, which may be older than its real
-    timeline. So only a timeline that is newer than any that the standby has reported counts as a switch.
+    A disconnected standby reports the timeline of its last restartpoint, which may be older than its real timeline.
+    A standby therefore counts as switching only when it reports a timeline newer than any that it reported before.
     """
     came: dict[int, list[tuple[float, str]]] = {}
     for node in node_names(history):

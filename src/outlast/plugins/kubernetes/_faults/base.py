@@ -16,7 +16,7 @@ POLL_S: Final = 1.0
 
 
 class KubernetesFault(Fault):
-    """A fault that only an attached cluster in Kubernetes offers."""
+    """A fault that can be injected only into an attached cluster that runs in Kubernetes."""
 
     mechanism = Mechanism.MANAGER
     scope = Scope.NODES
@@ -30,5 +30,5 @@ class KubernetesFault(Fault):
 
 
 def in_kubernetes(cluster: Cluster) -> KubernetesCluster:
-    """Cast a cluster that has passed ``unavailable_reason`` to ``KubernetesCluster``."""
+    """Cast a cluster to ``KubernetesCluster``. Call this only after ``unavailable_reason`` has returned None."""
     return cast("KubernetesCluster", cluster)

@@ -1,4 +1,7 @@
-"""Chooses the user, the database and where the password is kept. A password itself is never returned."""
+"""Chooses the login for a cluster in Kubernetes: the user, the database, and where the password is kept.
+
+The password itself is never returned.
+"""
 
 from __future__ import annotations
 

@@ -41,9 +41,8 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
         "type": "prometheus",
         "access": "proxy",
         "url": prometheus_url,
-        "jsonData": {
-            "timeInterval": f"{SCRAPE_S}s"
-        },  # Grafana's default minimum step of 15 s can hide a failover
+        # Lower Grafana's minimum query step, because the default of 15 s can hide a failover.
+        "jsonData": {"timeInterval": f"{SCRAPE_S}s"},
     }
     provider = {"name": name, "folder": name.title(), "type": "file", "options": {"path": place}}
     provisioning = {

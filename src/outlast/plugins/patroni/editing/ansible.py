@@ -1,4 +1,4 @@
-"""Changes the variables of Autobase and Pigsty that are kept in YAML."""
+"""Edits the YAML variables of Autobase and Pigsty, two Ansible-based installers of Patroni clusters."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class AutobaseEditor(ConfigEditor):
     formats = ("autobase",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield one candidate edit for each mapping of variables.
+        """Yield alternative edits, one for each YAML mapping in which the Ansible variables could be set.
 
         The mappings that already define the most of the changed variables come first.
         """
@@ -62,8 +62,8 @@ class AutobaseEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the rollout steps.
 
-        A watchdog change comes before the playbook, because reloading Patroni with a new watchdog mode is
-        unsafe.
+        The steps that change the watchdog mode come before the step that runs the playbook, because reloading
+        Patroni with a new watchdog mode is unsafe.
         """
         watchdog = change.only(path for path in change.settings if "watchdog" in path[:2])
         steps = [

@@ -67,7 +67,7 @@ _SPILO_LAG_BYTES: Final = 33_554_432
 
 
 class PatroniContainers:
-    """The reader for images that run Patroni."""
+    """Recognises the containers that run Patroni in a Compose project, and imports their configuration."""
 
     starts = _PROGRAM
 
@@ -146,7 +146,11 @@ class PatroniContainers:
 
 
 def _is_outside_raft(container: Container, project: Sequence[Container]) -> bool:
-    """Return whether a Raft node has no partners and is not in the other containers' partner lists."""
+    """Return whether a container uses Patroni's Raft DCS on its own, apart from the project's Raft cluster.
+
+    That is the case if other containers list Raft partners, but this container lists none and is not in their
+    lists.
+    """
     partners = " ".join(other.variable("PATRONI_RAFT_PARTNER_ADDRS") or "" for other in project).strip()
     own = container.variable("PATRONI_RAFT_SELF_ADDR")
     return bool(
@@ -167,7 +171,7 @@ def _configuration(container: Container) -> Source | None:
 
 
 def _value(source: Source | None, key: str) -> str:
-    """Return a key's value without parsing the file, or "" if it is absent or a placeholder."""
+    """Return a YAML key's value by text search, or "" if the key is absent or its value is a template placeholder."""
     match = re.search(
         rf"""(?m)^{key}:[ \t]*["']?([\w.-]+)["']?[ \t\r]*(#.*)?$""", source.text if source else ""
     )
@@ -192,7 +196,8 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
                 draft, lines, At(source.file, number + 1, line.partition(":")[0].strip()), unfilled
             )
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
-            lines[number] = ""  # the node is already named, and a variable overrides the scope
+            # Drop ``name``, because the node already has its name. Drop ``scope`` if a variable overrides it.
+            lines[number] = ""
     try:
         document = last_key_wins(replace(source, text="\n".join(lines)), draft)
     except ConfigError:
@@ -217,10 +222,13 @@ def _check_own(draft: Draft, container: Container, address: str, at: At) -> None
 
 
 def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[str]) -> None:
-    """Blank a line that holds a placeholder, and warn if it may change a failover."""
+    """Blank a line of patroni.yml whose template placeholder is filled in only when the container starts.
+
+    Warn if the lost setting could affect a failover.
+    """
     number, line = (at.line or 1) - 1, unfilled.string
     before, lines[number] = line[: unfilled.start()], ""
-    # The placeholder is a section's name, such as a user name, so blank the whole section.
+    # The placeholder is the key of a YAML mapping, such as a user name, so blank the lines nested under it too.
     if not before.strip() and line[unfilled.end() :].strip() == ":":
         for below in range(number + 1, len(lines)):
             if lines[below][: len(before) + 1].strip():
@@ -280,7 +288,10 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
 
 
 def _compare_variables(draft: Draft, cluster: ContainerCluster) -> None:
-    """Record the variables that must match on all nodes, and the replication login that pg_hba must admit."""
+    """Record the environment variables that must be equal on all nodes, for a later comparison.
+
+    Also record the replication login, so that the user's pg_hba rules are later checked against it.
+    """
     for container in cluster.nodes:
         with draft.copy_of("Patroni's variables", container.at):
             for key, value in container.env.items():

@@ -77,7 +77,10 @@ _POOL: Final[dict[str, tuple[str, JsonValue]]] = {
     "pgbouncer_default_pool_mode": ("pool_mode", "session"),
     "pgbouncer_max_prepared_statements": ("max_prepared_statements", None),
 }
-"""For each Autobase variable: the PgBouncer setting, and Autobase's default if it matters in a lab."""
+"""Maps each Autobase variable to the PgBouncer setting that it controls, and to Autobase's default value.
+
+The default is None if it does not matter in a lab.
+"""
 _CHECK: Final = {"inter": "inter", "fastinter": "fastinter", "fall": "fall", "rise_master": "rise"}
 _CHECK_DEFAULTS: Final[dict[str, JsonValue]] = {
     "inter": "3s",
@@ -177,7 +180,7 @@ def _claim_by_inventory(inventory: Inventory, variables: Variables, source: Sour
 def _is_for_other_manager(names: Collection[str], source: Source, draft: Draft) -> bool:
     """Return whether the variable or group names belong to an Ansible role for another cluster manager.
 
-    In that case, raises ConfigError instead unless ``--system`` was given.
+    True is returned only if the user passed ``--system``. Without that option, such names raise ConfigError.
     """
     managers = [name for name, pattern in _OTHER_MANAGERS.items() if re.search(pattern, " ".join(names))]
     if not managers or "patroni" in draft.claims:
@@ -201,7 +204,7 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
             hint="specify the inventory that lists your servers, or their patroni.yml files",
         )
     lowest = read_variables([beside / "roles/common/defaults/main.yml"])
-    # the playbooks of Autobase before 2.2 load this file
+    # Before Autobase 2.2, the playbooks load vars/main.yml, whose variables override the inventory's.
     highest = read_variables([beside / "vars/main.yml"])
     own = {host: lowest | inventory.variables(host) | highest for host in hosts}
     variables = next(iter(own.values()))
@@ -309,7 +312,7 @@ def _rule(settings: Settings, rule: Variable) -> str:
 
 
 def _patroni(settings: Settings, file: str) -> None:
-    """Import the variables that Autobase renders into patroni.yml, using the readers for that file."""
+    """Import the variables that Autobase renders into patroni.yml, by reusing the importer code for patroni.yml."""
     draft = settings.draft
     values = {path: variable for name, path in RENDERED.items() if (variable := settings.get(name))}
     for name, path in _PARAMETERS.items():

@@ -34,7 +34,10 @@ from outlast.plugins.postgres.importers.postgres import take_version
 _DEFAULT: Final = "Pigsty's default"
 _TEMPLATES: Final = ("oltp.yml", "olap.yml", "tiny.yml", "crit.yml")
 _PLANS_SINCE: Final = 4
-"""The release in which pg_rto became the name of a plan and crit.yml became strict."""
+"""The Pigsty release in which ``pg_rto`` changed from a number of seconds to the name of a set of timeouts.
+
+In the same release, the crit.yml template began to use strict synchronous mode.
+"""
 _TIMING: Final = ("ttl", "loop_wait", "retry_timeout", "primary_start_timeout")
 _CHECKS: Final = ("inter", "fastinter", "downinter", "rise", "fall")
 _PLANS: Final[dict[str, list[JsonValue]]] = {
@@ -212,7 +215,7 @@ def _plan(settings: Settings, release: int) -> list[JsonValue]:
 
 
 def _patroni(settings: Settings, file: str, release: int, plan: list[JsonValue]) -> None:
-    """Read the dynamic configuration that Pigsty's template would render."""
+    """Import the dynamic Patroni configuration that Pigsty's template would render."""
     draft, conf, rpo = settings.draft, settings.get("pg_conf"), settings.known("pg_rpo")
     values: dict[Path, Variable] = {}
     rto = settings.get("pg_rto") or settings.get("pg_rto_plan")

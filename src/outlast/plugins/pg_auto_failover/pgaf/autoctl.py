@@ -86,7 +86,7 @@ def _own_formations(file: PgafFile) -> dict[str, Mapping[str, str]]:
 
 
 def create_words(ini: ConfigParser) -> list[str]:
-    """Return the command with which an older pg_autoctl creates the same member."""
+    """Return the ``pg_autoctl create`` command equivalent to ``ini``, for an older release without ``node run``."""
     node, options = ini["node"], ini["options"]
     words = ["pg_autoctl", "create", node["kind"], "--hostname", node["hostname"], "--pgport", node["port"]]
     words += ["--no-ssl" if options["ssl"] == "off" else "--ssl-self-signed"]
@@ -114,7 +114,7 @@ def older_spelling(argv: Sequence[str]) -> list[str]:
 
 
 def refuse_newer_features(file: PgafFile) -> None:
-    """Raise UnavailableError if the specification uses a feature that an older pg_autoctl lacks."""
+    """Raise UnavailableError if a ``.pgaf`` test uses a feature that a pg_autoctl without ``node run`` lacks."""
     needs = [option for member in file.members for option in sorted(_NEW_OPTIONS & member.options.keys())]
     needs += [f"formation {name}" for name in _own_formations(file)]
     needs += ["Citus" for member in file.members if member.citus_role]

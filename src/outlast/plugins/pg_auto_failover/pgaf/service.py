@@ -1,4 +1,7 @@
-"""Runs a service of pg_auto_failover's Compose tests on a lab host, which powers off when its pg_autoctl exits."""
+"""Runs one container of pg_auto_failover's own Docker Compose tests on a lab host instead.
+
+Like a container, the host powers off when its pg_autoctl exits.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,8 @@ class PgafService:
             self._env["PG_AUTOCTL_EXTENSION_VERSION"] = version
         if "suspended" in member.options:
             self._env["PG_AUTOCTL_SUSPENDED"] = "1"
-        # make pg_autoctl start its services through the symlink, so that they switch to the new release
+        # In an upgrade test, PROGRAM is a symlink that later resolves to the new release. Make pg_autoctl start
+        # its subprocesses through that symlink, so that they run the new release when they restart.
         if image.is_upgrade:
             self._env["PG_AUTOCTL_DEBUG_BIN_PATH"] = ROOT + PROGRAM
         self._deferred = {"create", "launch"} & member.options.keys()
@@ -57,7 +61,7 @@ class PgafService:
 
     @property
     def is_on(self) -> bool:
-        """Whether the host is on. pg_autoctl may still be waiting for a deferred launch."""
+        """Whether the host is on. If the test defers this member's launch, pg_autoctl may not have started it yet."""
         return self._host.is_on
 
     @property
@@ -155,9 +159,8 @@ class PgafService:
         """Raise ClusterError unless the member has been created and its server is running."""
         if "node-active" not in await self.output(PROCESS, "status", "--json"):
             raise ClusterError(f"{self.member.name} is still being created")
-        if (
-            self._image.is_older
-        ):  # disable spread checkpoints, which delay base backups by minutes; standbys inherit the setting
+        if self._image.is_older:
+            # Disable spread checkpoints, which delay base backups by minutes. Standbys inherit the setting.
             hurry = "ALTER SYSTEM SET checkpoint_completion_target = 0"
             await self.output(
                 "psql", "-Xw", "-c", hurry, "-c", "SELECT pg_reload_conf()", "postgres", "docker"
@@ -172,8 +175,8 @@ class PgafService:
         await self._host.power_on()
         if not self._plugged:
             await self._host.plug(False)
-        # Remove the stale pid file. Process ids restart at each boot, so another program would soon get the
-        # old server's id.
+        # Remove the stale pid file. Process ids restart at each boot, so another program would soon get the old
+        # server's id, and the server would appear to be running.
         self._outside(f"{self._pgdata}/postmaster.pid").unlink(missing_ok=True)
         argv = ["outlast.plugins.pg_auto_failover.pgaf.mounts:main", *self._image.own_folders(self.member)]
         mounts = Program("mounts", argv, LOG, module=True)
@@ -181,8 +184,9 @@ class PgafService:
             raise HostError(f"cannot mount the files of {self.member.name}: {done.stderr[-200:]}")
 
     async def _launch(self) -> None:
-        # A keeper that is asked to reload before its server is running sends SIGHUP to all processes with
-        # kill(-1). In a container, `node run` is spared because it is process 1. Here, nohup protects it.
+        # If pg_autoctl's keeper process is asked to reload before PostgreSQL is running, it sends SIGHUP to all
+        # processes with kill(-1). In a container, `node run` is spared because it is process 1. On a lab host it is
+        # not process 1, so it needs nohup.
         argv = ["nohup", PROCESS, "node", "run", NODE_INI]
         if self._image.is_older:
             exists = any(self._outside(f"{HOME}/.config").rglob("pg_autoctl.cfg"))
@@ -198,9 +202,8 @@ class PgafService:
                 await self._host.power_off()
 
     def _program(self, argv: Sequence[str]) -> Program:
-        words = [
-            self._relocate(word) for word in argv[argv[0] == "sudo" :]
-        ]  # sudo is dropped, because this user already owns all files
+        # Drop a leading sudo, because the user that runs the program already owns all files.
+        words = [self._relocate(word) for word in argv[argv[0] == "sudo" :]]
         if self._image.is_older and not self._image.is_upgrade:
             words = autoctl.older_spelling(words)
         return Program(Path(argv[0]).name, ["/usr/bin/env", *words], LOG, env=self._env, uid=POSTGRES_UID)

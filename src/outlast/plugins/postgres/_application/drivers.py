@@ -1,4 +1,4 @@
-"""Names the database drivers and pools of a running process, from evidence in /proc."""
+"""Detects which database drivers and connection pools a running process uses, by inspecting /proc."""
 
 from __future__ import annotations
 
@@ -55,7 +55,8 @@ def _python(process: Path, arguments: list[str], maps: str) -> set[str]:
     # Without its binary package, psycopg 3 has no compiled module, and loads libpq through ctypes.
     if "asyncpg" not in found and "/libpq.so" in maps and "/_ctypes." in maps:
         found.add("psycopg")
-    # Django has no compiled module, so the evidence is in the code that the command line names.
+    # Django has no compiled module that would show in the memory map. Look for it on the command line, and in the
+    # source files that the command line names.
     if "psycopg" in found and (
         "django" in arguments
         or any(re.search(_DJANGO_SOURCE, _text(path)) for path in _python_entry_points(process, arguments))
@@ -110,7 +111,7 @@ def _java(process: Path, arguments: list[str]) -> set[str]:
 
 
 def _jar_entries(jar: Path) -> list[str]:
-    """Return the names in a jar, which may contain its libraries as jars (Spring Boot) or as classes."""
+    """Return the file names in a jar. They reveal bundled libraries: nested jars (Spring Boot) or class files."""
     import zipfile  # imported late, because only Java programs need it
 
     with contextlib.suppress(OSError, ValueError, NotImplementedError, zipfile.BadZipFile):

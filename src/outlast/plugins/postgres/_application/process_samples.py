@@ -1,4 +1,4 @@
-"""Samples a program's processes and their connections. It runs in the worker, on the clients' host.
+"""Samples the processes and connections of the user's program. Runs in the worker process on the clients' host.
 
 Only connections that last from one sample to the next are seen. The work of shorter connections shows in the servers'
 table statistics instead.
@@ -23,7 +23,7 @@ from outlast.plugins.postgres._application.sockets import ClientSocket, tcp_conn
 
 INTERVAL_S: Final = 0.5
 _SMALL_SEGMENT_BYTES: Final = 1000
-"""The average TCP segment size below which incoming data may be a notification.
+"""The average TCP segment size below which incoming data may be a PostgreSQL NOTIFY message.
 
 A large query result fills its segments, whereas a notification seldom does.
 """
@@ -36,9 +36,10 @@ class SampledConnection(TypedDict):
 
     Attributes:
         replies: The number of data segments received since the previous sample.
-        waits_since_ns: When the connection began to wait for a reply, or 0 unless it has waited since the previous
-            sample.
-        is_notified: Whether it has received small messages repeatedly without sending anything, as a listener does.
+        waits_since_ns: When the connection began to wait for a reply. It is 0 unless the connection has been
+            waiting, without receiving anything, at least since the previous sample.
+        is_notified: Whether the connection has repeatedly received small messages without sending anything, as a
+            session that uses LISTEN does.
     """
 
     inode: int
@@ -58,7 +59,7 @@ class ProcessSample(TypedDict):
 
     Attributes:
         executables: The number of running processes for each executable.
-        drivers: The database drivers of the processes that have connected since the previous sample.
+        drivers: The database drivers of the processes that this sample was the first to find with a connection.
         error: Why the connections could not be listed, or "".
     """
 
@@ -93,15 +94,15 @@ class _Tracked:
     """
     pid: int = 0
     owner: tuple[str, str] | None = None
-    """The name and executable of the owning process, or None until looked up.
+    """The name and executable of the process that owns the connection, or None until it has been looked up.
 
-    Both are "" if it is not the program's.
+    Both are "" if the connection does not belong to the user's program.
     """
 
 
 @contextlib.contextmanager
 def sampling_processes(path: Path, labels: Callable[[], Mapping[int, str]]) -> Iterator[None]:
-    """Append samples to a file during a with block.
+    """Write a sample of the program's processes to ``path`` every ``INTERVAL_S``, during a ``with`` block.
 
     Args:
         labels: Returns the drill's name for each of the program's commands, by POSIX session ID.
@@ -137,7 +138,9 @@ class _ProcessSampler:
         earlier, self._drivers = self._tracked, set()
         self._tracked = {found.inode: earlier.get(found.inode) or _Tracked(found, at_ns) for found in current}
         lasting = [found for found in current if found.inode in earlier]
-        # Until one process has been examined for its driver, look up the owners of short-lived connections too.
+        # Normally, owners are looked up only when a connection has lasted for two samples. Until some process has
+        # been checked for its database driver, look them up in every sample, so that the driver of a program with
+        # only short connections is detected too.
         if not self._examined or any(earlier[found.inode].owner is None for found in lasting):
             self._find_owners(processes)
         connections = [self._updated(found, at_ns) for found in lasting]

@@ -1,4 +1,4 @@
-"""Samples what the servers show of a program: its listeners, its advisory locks, and the use of its tables."""
+"""Samples, on the PostgreSQL servers, the LISTEN sessions, advisory locks and table use of the user's program."""
 
 from __future__ import annotations
 
@@ -48,11 +48,12 @@ class HeldSample(NamedTuple):
     """The program's listeners and advisory locks on the newest primary at one moment.
 
     Attributes:
-        listeners: How many open sessions have ever shown LISTEN as their last query. PostgreSQL has no view of
-            listeners.
-        channels: The channels of each session that showed LISTEN in two consecutive samples. Other listeners are
-            omitted, because they could be missed after a fault.
-        locks: The keys of the advisory locks that were held in the previous sample too.
+        listeners: The number of open sessions whose last query was a LISTEN in this or an earlier sample. They are
+            found in this way because PostgreSQL has no view that lists the listening sessions.
+        channels: The channels of each session whose last query was the same LISTEN in two consecutive samples. A
+            session that soon runs another query is omitted, because the samples could miss its new LISTEN after a
+            fault.
+        locks: The keys of the advisory locks that one session held in both this sample and the previous one.
     """
 
     at_ns: int
@@ -63,7 +64,7 @@ class HeldSample(NamedTuple):
 
 @dataclass
 class _ServerState:
-    """What the previous samples on one connection have shown."""
+    """What the earlier samples of one server showed. It is discarded when the sampler reconnects."""
 
     counters: dict[str, list[int]] | None = None
     queries: dict[str, str] = field(default_factory=dict)
@@ -75,7 +76,8 @@ class ServerSampler:
     """Samples the program's listeners, locks and table statistics on the servers. Run ``sample`` for each node.
 
     Args:
-        is_programs: Returns whether a table belongs to the program, and not to the manager or another workload.
+        is_programs: Returns whether a table belongs to the user's program, as opposed to the cluster manager or
+            another workload.
     """
 
     def __init__(self, cluster: Cluster, is_programs: Callable[[str], bool]) -> None:

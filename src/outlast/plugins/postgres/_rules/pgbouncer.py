@@ -1,4 +1,4 @@
-"""Rules for whether PgBouncer can load its file, and for its own settings."""
+"""Review rules for pgbouncer.ini: errors that keep PgBouncer from loading the file, and risky settings."""
 
 from __future__ import annotations
 
@@ -37,7 +37,8 @@ _TYPED_KEYS: Final = re.compile(
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     """Report a malformed line, which keeps PgBouncer from starting, and setting names that are not in lower case.
 
-    A malformed line with a placeholder or an ellipsis is uncertain, because the file may be a template or a sample.
+    If the malformed line has a placeholder or an ellipsis, the problem is marked as uncertain, because the file may
+    be a template or a sample.
     """
     for pooler in deployment.pgbouncer:
         if line := pooler.malformed_line:
@@ -209,7 +210,8 @@ def check_login_retry(deployment: Deployment) -> Iterator[Problem]:
 def check_file_limit(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``max_client_conn`` above the open-file limit of PgBouncer's systemd unit.
 
-    Without ``LimitNOFILE``, the usual limit is assumed only if the user's own unit starts PgBouncer directly.
+    If the unit does not set ``LimitNOFILE``, systemd's usual limit of 1024 is assumed, but only if the unit is
+    among the user's files and starts PgBouncer directly. Otherwise the limit is unknown, and nothing is reported.
     """
     for service, pooler in zip(deployment.configured("pgbouncer"), deployment.pgbouncer, strict=True):
         is_direct = service.has_own_unit and posixpath.basename("".join(service.argv[:1])) == "pgbouncer"

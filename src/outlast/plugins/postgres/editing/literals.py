@@ -20,7 +20,10 @@ _LAST_VALUE = re.compile(r"""^([^#]*?[=:]\s*["']?)[\w.]+(["']?\s*(?:#.*)?)$""")
 
 
 class LiteralEditor(ConfigEditor):
-    """The fallback editor. It changes only settings within a section, and only if the user's files already set them."""
+    """The editor for the user's files in formats that have no editor of their own.
+
+    It can change only a nested setting, such as ``patroni.ttl``, and only if a line in those files already sets it.
+    """
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Replace the value at the end of each line that sets a changed key."""
@@ -42,7 +45,8 @@ class LiteralEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the step that deploys the files, followed by the manager's steps for a running cluster.
 
-        A manager may keep its settings in its own store, where a changed file has no effect.
+        The manager's steps are needed because a running cluster may keep its settings elsewhere, as Patroni does in
+        the DCS. Changing a file then has no effect.
         """
         manager = EDITORS.get(change.after.system)
         steps = manager.steps(change) if manager else ()

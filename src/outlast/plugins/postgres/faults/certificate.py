@@ -81,7 +81,11 @@ class CertificateFault(Fault):
         return Effect(True, "; ".join(seen))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Detect that the original certificate is back, by comparing files. Failed handshakes would fill the log."""
+        """Return an ``End`` if the original certificate is back although the fault has not been healed, or else None.
+
+        This compares files instead of trying a TLS handshake, because repeated failed handshakes would fill the
+        server's log.
+        """
         host = cluster.lab.hosts[injection.targets[0]]
         is_back = await host.get(POSTGRES_PEM) == await host.get(HOST_PEM)
         return End(Ending.LEAKED, f"{host.name} is using its original certificate again") if is_back else None

@@ -1,6 +1,8 @@
-"""pg_hba.conf, and whether the user's rules admit the cluster's own connections.
+"""Imports pg_hba.conf, and checks whether the user's rules admit the cluster's own connections, such as replication.
 
-A lab appends rules that admit its entire network. That is harmless only if the user's rules would have done so too.
+A lab appends rules that admit its entire network. Those rules would hide a mistake in the user's rules, so each
+connection that only the lab admits is reported.
+
 Source: PostgreSQL manual, "The pg_hba.conf File".
 """
 
@@ -49,7 +51,10 @@ class HbaImporter:
         return source.name == "pg_hba.conf" or is_rule
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import the rules, and assign them to the node whose own file is nearest in the directory tree."""
+        """Import the rules. They are assigned to the node whose own file is nearest in the directory tree.
+
+        If several nodes are equally near, the rules are assigned to none of them.
+        """
         lines = [(At(source.file, number, "pg_hba"), line) for number, line in hba_lines(source.text)]
         users = (login.user for login in draft.logins if login.database == REPLICATION)
         take_hba(draft, lines, next(users, None) or REPLICATOR)
@@ -72,8 +77,8 @@ def compare_hba(draft: Draft, at: At) -> None:
         at: The location to report if the files have no rules.
     """
     if not draft.hba:
-        # An image, an operator or a playbook generates suitable rules itself. The importers for those record no
-        # logins.
+        # If no logins were recorded, the missing rules are harmless. The importers for images, operators and
+        # playbooks that generate suitable rules themselves record no logins.
         is_settled = not draft.logins or draft.is_set("postgresql", "pg_hba")
         lab = _ADDED if is_settled else f"{_ADDED}; import your pg_hba.conf too"
         draft.differ(at, "the files do not hold the servers' pg_hba rules", lab, harmless=is_settled)
@@ -153,7 +158,9 @@ def _applies(rule: HbaRule, login: NeededLogin) -> bool:
 def _admits(draft: Draft, rules: Sequence[HbaRule], node: DraftNode, count: int, *, is_own: bool) -> bool:
     """Return whether the first rule that matches a node accepts its password.
 
-    If the node's address is not in the files, the rules must at least have room for ``count`` addresses.
+    If the node's address is not in the user's files, it cannot be compared with a rule's IPv4 range. The node is
+    then assumed to match once the ranges so far hold at least ``count`` addresses in total, enough for all the
+    nodes that connect. It is also assumed to match any such range whose rule does not accept a password.
     """
     room = 0
     for rule in rules:
@@ -196,7 +203,11 @@ def _client_rules(draft: Draft, rules: _Rules) -> list[HbaRule]:
 
 
 def _excuse_checked(draft: Draft, rules: _Rules) -> None:
-    """Mark the omitted rules that cannot affect a client as harmless. The nodes' own logins were checked already."""
+    """Mark a rule that the import left out as harmless if it cannot affect an application's connections.
+
+    That is true of a local rule, of a replication rule, and of a rule from which on all client rules reject. The
+    effect on the nodes' own connections has already been checked by ``_check_login``.
+    """
     checked = {
         at
         for index, (at, rule) in enumerate(rules)

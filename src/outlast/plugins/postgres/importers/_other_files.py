@@ -1,4 +1,4 @@
-"""Decides which files in a directory are imported, and records the remaining files as differences."""
+"""Decides which files in a directory are imported, and reports the others as differences from the user's setup."""
 
 from __future__ import annotations
 
@@ -47,7 +47,10 @@ _PROGRAMS: Final[dict[str, tuple[str, str, ReplacedPart | None]]] = {
     r"\A#!": ("a script", "the lab does not run it", None),
 }
 _SKIPPED: Final = ("group_vars", "host_vars", "node_modules", "venv", "__pycache__")
-"""Directories that are not searched: the Ansible inventory importer reads them itself, or they hold dependencies."""
+"""The directories that are not searched.
+
+The Ansible inventory importer reads group_vars and host_vars itself. The others hold dependencies or caches.
+"""
 _NAME_IT: Final = "name it as an argument to import it"
 
 
@@ -127,7 +130,8 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
         if path.suffix.lower() in _READABLE and _is_outlasts(file):
             continue
         kind = format_of(file) if path.suffix.lower() in _READABLE else None
-        if any(map(path.is_relative_to, projects)):  # a Compose project names the files that it uses
+        # Inside a Compose project, import only the Compose file, whose importer reads the files that it refers to.
+        if any(map(path.is_relative_to, projects)):
             if kind not in (None, "compose") or "keepalived" in path.name:
                 unread[file] = f"the Compose project does not appear to use it; {_NAME_IT}"
         elif kind is None and not _COMPOSE_FILE.fullmatch(path.name):
@@ -142,7 +146,10 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
 
 
 def _is_outlasts(file: str) -> bool:
-    """Return whether a file is a cluster file, a drill or a result, which often lie beside the configuration."""
+    """Return whether a file is one of Outlast's own: a cluster file, a drill or a result.
+
+    Users often keep these in the same directory as the configuration to import.
+    """
     try:
         return _OWN_FILE.search(Source.read(file).text) is not None
     except ConfigError:
@@ -150,7 +157,11 @@ def _is_outlasts(file: str) -> bool:
 
 
 def _files_below(root: Path) -> Iterator[Path]:
-    """Yield the files and links below a directory, breadth first. In each directory, a Compose file comes first."""
+    """Yield the files, links and unreadable subdirectories below a directory, breadth first.
+
+    In each directory, a Compose file comes first. Hidden entries, the names in ``_SKIPPED``, and the subdirectories
+    of a PostgreSQL data directory are skipped.
+    """
     directories, count = [root], 0
     for directory in directories:
         try:
@@ -179,7 +190,10 @@ def _files_below(root: Path) -> Iterator[Path]:
 
 
 def note_unread(draft: Draft, file: str, reason: str = "") -> None:
-    """Record a difference for a file that no importer reads, unless another file includes it."""
+    """Report a file that was not imported as a difference between the user's setup and the lab.
+
+    Nothing is reported if another imported file includes it, or if it holds only comments.
+    """
     at, text = At(file, None, ""), ""
     used = {*draft.included, *map(os.path.realpath, {note.at.file for note in draft.notes})}
     if os.path.realpath(file) in used:

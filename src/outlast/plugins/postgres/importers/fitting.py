@@ -1,4 +1,4 @@
-"""Adapts a draft to this machine by omitting the settings that the installed programs would reject."""
+"""Adapts an imported cluster configuration to this machine, omitting the settings that its programs would reject."""
 
 from __future__ import annotations
 
@@ -20,14 +20,17 @@ from outlast.plugins.postgres.servers.settings import text
 
 
 def fit_to_machine(draft: Draft) -> None:
-    """Leave out what would keep the lab from starting, with a note for each line."""
+    """Remove the imported settings that would keep the lab from starting, and note each in the import report."""
     _fit_postgresql(draft)
     _fit_hba(draft)
     _fit_programs(draft)
 
 
 def _fit_postgresql(draft: Draft) -> None:
-    """Choose a version that has the libraries to preload. Leave out missing libraries and refused parameters."""
+    """Remove the preload libraries that the installed PostgreSQL lacks, and the parameters that it rejects.
+
+    If no version is set yet, first choose the installed version that has the most of the libraries.
+    """
     libraries: list[str] = []
     for setting in PRELOADS:
         value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
@@ -60,8 +63,8 @@ def _fit_postgresql(draft: Draft) -> None:
         for name, value in own.items()
     }
     _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
-    # The lab does not use the losing values of disputed keys, but an invalid one keeps the user's node from starting,
-    # so it is reported.
+    # If the user's files disagree on a parameter, the lab uses only one of the values. Check the unused value too,
+    # and report it if it is invalid, because it would keep one of the user's nodes from starting.
     for path, (value, at) in draft.disputed.items():
         if path[:2] == ("postgresql", "parameters") and not OF_THE_MACHINE.fullmatch(name := str(path[2])):
             for reason in draft.machine.refused(major, {name: text(value)}).values():
@@ -113,7 +116,11 @@ def _fit_hba(draft: Draft) -> None:
 
 
 def _fit_programs(draft: Draft) -> None:
-    """Drop the settings that an installed program rejects, asking the machine or else the program's importer."""
+    """Drop the settings that an installed program, such as PgBouncer, rejects.
+
+    The check is ``draft.machine.refused_by_<section>`` if that method exists. Otherwise it is the ``refusals``
+    method of the section's importer, if there is one.
+    """
     for section in dict.fromkeys(str(path[0]) for path in draft.settings if len(path) == 2):
         refusals = getattr(draft.machine, f"refused_by_{section}", None)
         importer: object = IMPORTERS.get(section)

@@ -1,4 +1,4 @@
-"""What an import needs to know about the programs that are installed."""
+"""The interface through which ``outlast import`` asks about the programs that are installed on this machine."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Protocol
 
 
 class Machine(Protocol):
-    """The questions that an import asks about the machine on which the lab will run."""
+    """Answers an importer's questions about the programs on the machine on which the lab will run."""
 
     def major(self, wanted: int | None) -> int | None:
         """Return the installed major version that matches ``wanted`` (None means any), or None if none does."""

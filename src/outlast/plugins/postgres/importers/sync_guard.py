@@ -1,4 +1,4 @@
-"""Warns if an imported cluster may be less synchronous than the user's cluster, whichever importer produced it."""
+"""Warns if the lab may have weaker synchronous replication than the user's cluster. Applies to all importers."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def stated_sync(draft: Draft) -> dict[str, JsonValue]:
 
 
 def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterSpec) -> None:
-    """Warn if the cluster waits for fewer standbys than the files ask for, or gives up waiting sooner."""
+    """Warn if the lab's commits wait for fewer standbys than the user's files ask for, or if it drops strict mode."""
     mode, count = shown(stated.get("sync", "off")), stated.get("sync_standbys", 1)
     if mode != "off" and spec.sync == "off":
         draft.warn(
@@ -69,7 +69,11 @@ def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterS
 def warn_if_unseen(
     draft: Draft, spec: ClusterSpec, evidence: FactEvidence, sources: Sequence[Source]
 ) -> None:
-    """Warn if the cluster is asynchronous only because the mode is unknown, or a line that sets it was left out."""
+    """Warn if the lab uses asynchronous replication although the user's cluster may be synchronous.
+
+    That is the case if the files do not show the mode, or if the import skipped a line that turns synchronous
+    replication on.
+    """
     if spec.sync != "off" or evidence.basis is Basis.READ:
         return
     advice = "the lab uses asynchronous replication; if your cluster is synchronous, add --set sync=on"

@@ -7,16 +7,19 @@ from typing import Final
 from outlast.config import ClusterSpec
 from outlast.plugins.postgres.section import POSTGRESQL
 
-# Assigning a transaction ID makes the commit write WAL even on an idle server. Outlast's own sessions do not
-# wait for a standby.
+# Assigning a transaction ID makes the commit write WAL even on an idle server. The commit does not block on a
+# synchronous standby, because Outlast's own sessions are configured not to wait for one.
 WRITE: Final = "SELECT txid_current()"
-# The WAL writer flushes the commit of WRITE, but it stops flushing when the clock steps back. FLUSHED_WRITE also
-# writes a WAL message, which makes the backend flush the commit itself.
+# The commit of WRITE is flushed to disk only later, by PostgreSQL's WAL writer, and the WAL writer stops flushing
+# when the clock steps back. FLUSHED_WRITE also writes a WAL message, which makes the backend flush the commit
+# itself.
 FLUSHED_WRITE: Final = f"{WRITE} FROM pg_logical_emit_message(true, 'outlast', '')"
 
 
 def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
-    """Return the durability level of a primary with these settings, as ``NodeObservation`` records it.
+    """Return how durable a primary's commits are with these settings: "off", "async", "local" or "sync".
+
+    These are the levels that ``NodeObservation`` records.
 
     PostgreSQL accepts any spelling of a boolean for synchronous_commit. "" stands for the default, which is on.
     """

@@ -1,4 +1,4 @@
-"""Computes a soak's measurements and pass criteria from its history and from the counts of its ``Director``."""
+"""Computes the measurements of a soak (a long run with periodic failovers), and evaluates its pass criteria."""
 
 from __future__ import annotations
 
@@ -32,10 +32,11 @@ FloatArray = NDArray[np.float64]
 
 @dataclass(frozen=True, slots=True)
 class Counted:
-    """What the ``Director``, which runs the soak, recorded along the way.
+    """The results that were collected while a soak ran, apart from its history.
 
     Attributes:
-        validations: Each validation, with its time in seconds since the start.
+        validations: For each periodic comparison of the nodes' data, its time in seconds since the start, and its
+            result.
         ill: The nodes that were unhealthy at the end.
         readers_ns: When the read load started, or 0 if it never did.
         ran_s: How long the workload ran.
@@ -61,8 +62,8 @@ class FailoverFigures:
         to: The node to promote.
         done: Whether the promotion succeeded.
         promoted_s: The time until the new primary was promoted.
-        outage_s: The longest time without a write that was acknowledged and not lost, between the start of this
-            failover and the start of the next.
+        outage_s: The longest gap between successful writes, from the start of this failover to the start of the
+            next. A write that was acknowledged but later lost does not count as successful.
         catch_up_s: The time until every node had caught up with the new primary.
         connect_outage_s: The longest time in which new connections failed.
     """
@@ -152,7 +153,7 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
     """Return the figures of each failover, in order. O(failovers × ops)."""
     figures = []
     ends = [fault.started_ns for fault in history.faults[1:]] + [history.end_ns]
-    # Not strict: without faults, ``ends`` is the longer list.
+    # zip cannot be strict: if there are no faults, ``ends`` still has one item.
     for fault, end_ns in zip(history.faults, ends, strict=False):
         part = replace(history, faults=(fault,), end_ns=max(end_ns, fault.started_ns + 1))
         gap = longest_gap(part, INSERT) if len(acked(history.ops, INSERT)) else None
@@ -205,7 +206,7 @@ def writer_latencies(history: History, readers_ns: int) -> tuple[WriterLatency, 
 
 
 def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
-    """Evaluate the criteria that cannot be checked from the history alone."""
+    """Evaluate the soak's pass criteria that need more than the history, such as run time and node health."""
     looks = counted.validations
     planned = len(counted.times.validations())
     due = len(counted.times.failovers())
@@ -259,8 +260,8 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             limit=0,
             evidence=tuple(evidence[:EVIDENCE_MAX]),
         ),
-        # An interruption gets a finding of its own. A run that was too short can be excused by an overloaded
-        # machine, but a run that the user interrupted must still fail.
+        # An interruption gets a finding of its own, although run_time_s fails too. A run_time_s failure can be
+        # excused if the machine was overloaded, but a run that the user interrupted must still fail.
         *([Finding("ended_early", Verdict.FAIL, INTERRUPTED)] if counted.ended == INTERRUPTED else []),
     ]
 
@@ -275,7 +276,7 @@ def _least(
 
 
 def validation_document(at_s: float, look: Validation) -> dict[str, JSON]:
-    """Return a validation in its JSON form."""
+    """Return the JSON form of one comparison of the nodes' data, made ``at_s`` seconds into the soak."""
     return {
         "at_s": round(at_s, 3),
         "primary": look.primary,

@@ -40,8 +40,8 @@ class _Seen:
     """The combined results of all clients.
 
     Attributes:
-        done: The monotonic completion time in ns, and the duration in seconds, of each committed transaction.
-        acked: The number that each committed transaction inserted.
+        done: For each committed transaction, its completion time (monotonic, in ns) and its duration in seconds.
+        acked: The unique value of the ``number`` column that each committed transaction inserted.
         dropped: How many transactions were interrupted.
         unsure: How many transactions were interrupted during COMMIT.
         refused: How many connection attempts failed.

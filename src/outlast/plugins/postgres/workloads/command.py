@@ -52,7 +52,8 @@ class CommandWorkload(ApplicationWorkload):
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Validate the settings as the base class does, and also raise ConfigError for multiple clients.
 
-        The default number of clients is accepted, because it is indistinguishable from an unset value.
+        Outlast starts the program only once. The default number of clients is accepted even if it is above 1,
+        because there is no way to tell whether the user set it.
         """
         ApplicationWorkload.check_settings(self, spec)
         if spec.clients.follow not in (1, type(spec.clients)().follow):
@@ -87,7 +88,10 @@ class CommandWorkload(ApplicationWorkload):
         return make_conninfo("", **given)
 
     def heard(self, line: str) -> Outcome | None:
-        """Return the outcome of a line such as ``ok``, ``ok 3 ms`` or ``error: timeout``; None for other lines."""
+        """Parse a line of the program's output, such as ``ok``, ``ok 3 ms`` or ``error: timeout``, as an outcome.
+
+        Return None for a line that reports no outcome.
+        """
         if re.match(r"\s*(ok(\s|$)|OK\s*\d*$)", line):
             return Outcome.OK
         return Outcome.FAIL if re.match(r"\s*(error\b|ERROR$)", line) else None

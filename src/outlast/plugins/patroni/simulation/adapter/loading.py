@@ -1,4 +1,4 @@
-"""Loads a copy of Patroni and installs all adapters around it."""
+"""Loads a private copy of Patroni for the simulation, with simulated threads, DCS, PostgreSQL and watchdog."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class _IdleShutdownGuard:
 def load_patroni(
     package: Path, context: Context, dynamic: Mapping[str, Any], *, can_rewind: bool, has_watchdog: bool
 ) -> Callable[[PatroniConfig], Any]:
-    """Load Patroni from a package directory. Return a function that creates its daemon on the current node."""
+    """Load Patroni from a package directory. Return a function that creates the current simulated node's daemon."""
     tools = programs.ServerPrograms(context, can_rewind=can_rewind)
     sandbox = Sandbox(package, context.checked(tools.open))
     shortcuts.install(sandbox)
@@ -64,9 +64,8 @@ def load_patroni(
         errors.PostgresException,
         sandbox.load("patroni.utils").RetryFailedError,
     )
-    context.expected += (
-        sandbox.load("patroni.quorum").QuorumError,
-    )  # Patroni raises this itself for an inconsistent quorum state
+    # Patroni raises QuorumError for an inconsistent quorum state, so it does not indicate a bug in the simulation.
+    context.expected += (sandbox.load("patroni.quorum").QuorumError,)
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)

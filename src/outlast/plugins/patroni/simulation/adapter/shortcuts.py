@@ -1,4 +1,4 @@
-"""Speeds up Patroni by caching or skipping some of its work. None of this changes its decisions."""
+"""Speeds up the simulated Patroni by caching or skipping some of its work. None of this changes its decisions."""
 
 from __future__ import annotations
 
@@ -16,19 +16,21 @@ def install(sandbox: Sandbox) -> None:
     parse = functools.lru_cache(maxsize=64)(json.loads)
 
     def loads(text: str) -> object:
-        # Every node parses every key in every HA cycle. A shallow copy is enough, because Patroni changes
-        # only the outer dict.
+        # Parsing is cached, because every node parses every DCS key in every HA cycle. A shallow copy protects the
+        # cached value, because Patroni changes only the outer dict.
         value = parse(text)
         return value.copy() if isinstance(value, dict) else value
 
     sandbox.overrides["patroni.dcs"] = {"json": stand_in(loads=loads, dumps=json.dumps)}
-    sandbox.modules["typing"] = stand_in(
-        **vars(typing) | {"Dict": dict, "List": list}
-    )  # built-in generics are faster, and cast() evaluates its type argument at run time
+    # Each call such as cast(Dict[str, Any], x) evaluates its type at run time, which is faster with dict and list.
+    sandbox.modules["typing"] = stand_in(**vars(typing) | {"Dict": dict, "List": list})
 
 
 def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
-    """Patch the loaded Patroni. This relies on the dynamic configuration being constant and equal on all nodes."""
+    """Patch the loaded Patroni so that it caches some computed values and skips its replication slot logic.
+
+    The caching is valid only because the dynamic configuration is constant and equal on all nodes.
+    """
     store, postgresql = sandbox.load("patroni.dcs"), sandbox.load("patroni.postgresql").Postgresql
     modes = sandbox.load("patroni.global_config")
     modes.update(None, dynamic)

@@ -1,1 +1,1 @@
-"""Models time, the network, etcd, PostgreSQL and the clients. This package never imports Patroni."""
+"""The simulated time, network, etcd, PostgreSQL and clients that Patroni runs against. Never imports Patroni."""

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class DriversWorkload(ProgramWorkload):
-    """Runs the driver kit's programs in Java, Go, JavaScript, Python and C."""
+    """Runs Outlast's bundled client programs in Java, Go, JavaScript, Python and C, one for each database driver."""
 
     name: ClassVar[str] = DRIVERS
     _example = "{clients: 2}"
@@ -58,7 +58,8 @@ class DriversWorkload(ProgramWorkload):
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError for a cluster with TLS, or for an attached cluster.
 
-        The programs would ignore the schema and the safety limits that apply on an attached cluster.
+        On an attached cluster, a workload must stay in its own schema and within safety limits, and these programs
+        would do neither.
         """
         from outlast.systems.registry import is_external  # Imported late: workers do not need it.
 
@@ -82,7 +83,7 @@ class DriversWorkload(ProgramWorkload):
         return own_program(given)
 
     def lost_writes_checker(self, terms: Terms) -> Checker:
-        """Return the checker of ``acked_lost``, which counts orders and not rows."""
+        """Return the checker for lost writes (``acked_lost``). It counts lost orders, each of which is two rows."""
         from outlast.plugins.postgres.workloads.drivers.checker import (
             LostOrders,  # Imported late: workers do not need it.
         )
@@ -90,25 +91,25 @@ class DriversWorkload(ProgramWorkload):
         return LostOrders(terms.count("acked_lost"), named_setups(terms.params))
 
     def lost_ops(self, history: History) -> Mask:
-        """Return the mask of attempts whose order the final read lacks."""
+        """Return the mask of the operations whose order (a pair of rows) is missing at the end of the run."""
         from outlast.plugins.postgres.workloads.drivers.checker import missing_orders
 
         return missing_orders(history)
 
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
-        """Return a checker that checks each setup separately."""
+        """Wrap ``checker`` so that it checks each driver configuration separately."""
         from outlast.plugins.postgres.workloads.drivers.checker import EachSetup
 
         return EachSetup(checker, named_setups(terms.params), add_up)
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
-        """Refuse every timeout."""
+        """Return why the user cannot set a timeout. This workload accepts none."""
         return "this workload tests each driver's own timeouts; choose a driver configuration with `only`"
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Build the programs, and return a worker configuration for each setup."""
+        """Build the programs, and return a worker configuration for each selected driver configuration."""
         # Imported late: workers do not need it.
         from outlast.plugins.postgres.clients.own_program import CLIENTS
         from outlast.plugins.postgres.clients.sql_load import connected

@@ -1,4 +1,4 @@
-"""Places orders through asyncpg and its pool. The hosts come from PGHOST."""
+"""A test client that inserts orders (two rows in one transaction) through asyncpg's pool. Hosts come from PGHOST."""
 
 import asyncio
 import itertools
@@ -31,7 +31,7 @@ async def documented():
 
 
 async def hardened():
-    """Return a function that places an order, and gives up on a dead host."""
+    """Return a function that inserts an order, with timeouts so that it does not hang on a dead host."""
 
     # begin hardened settings
     async def connect(*args, **options):
@@ -61,7 +61,7 @@ async def hardened():
 
 
 async def main() -> None:
-    """Run the clients' orders on this event loop."""
+    """Run the clients in threads, and execute each of their orders on this event loop."""
     place, loop = await (hardened() if HARDENED else documented()), asyncio.get_running_loop()
     await asyncio.to_thread(
         serve, lambda order: asyncio.run_coroutine_threadsafe(place(order), loop).result()
